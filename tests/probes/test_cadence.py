@@ -209,7 +209,7 @@ def test_an_unchanged_series_goes_on_and_a_changed_one_starts_anew() -> None:
 def stall(clock: VirtualClock, seconds: float) -> None:
     """The whole process stands still: virtual time passes without anybody being asked."""
     loop = asyncio.get_running_loop()
-    loop._virtual.time += seconds  # type: ignore[attr-defined]
+    loop.mono += seconds  # type: ignore[attr-defined]
     assert clock.now().mono >= seconds
 
 
