@@ -1,19 +1,29 @@
 """The entry points of `failover` and `kubectl failover`: runs one command, and turns every end into one of the exit codes."""
 
+import atexit
+import gc
 import sys
 
 from failover.cli import exit_codes, fast_status, render
 from failover.cli.exit_codes import Stop
+from failover.cli.memory_tuning import collect_garbage_rarely
 
 
 def main() -> None:
     """Entry point of `failover`."""
-    sys.exit(run_command("failover"))
+    _run_and_exit("failover")
 
 
 def main_kubectl() -> None:
     """Entry point of `kubectl failover`."""
-    sys.exit(run_command("kubectl failover"))
+    _run_and_exit("kubectl failover")
+
+
+def _run_and_exit(name: str) -> None:
+    collect_garbage_rarely()
+    # Before it exits, Python searches all objects for garbage, except frozen ones: a sixth of a short command's time.
+    atexit.register(gc.freeze)
+    sys.exit(run_command(name))
 
 
 def run_command(name: str) -> int:

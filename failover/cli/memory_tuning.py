@@ -1,6 +1,5 @@
-"""Memory of long-running processes: freed blocks return to the system, and the search for garbage takes little time."""
+"""Memory of the process: freed blocks return to the system, and the search for garbage takes little time."""
 
-import ctypes
 import gc
 import sys
 
@@ -20,6 +19,8 @@ def return_freed_memory() -> bool:
     """
     if not sys.platform.startswith("linux"):
         return False
+    import ctypes  # only long-running processes need it
+
     mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
     if mallopt is None:
         return False
@@ -32,6 +33,7 @@ def return_freed_memory() -> bool:
 def collect_garbage_rarely() -> None:
     """Look for garbage less often than Python does by default: a controller holds many objects for long.
 
-    With the steps of a deploy of 100,000 objects in memory, each full search takes a second, in which nothing else runs.
+    With the steps of a deploy of 100,000 objects in memory, each full search takes a second, in which nothing else runs. A
+    short command would spend a tenth of its time on searching the modules that it imports.
     """
     gc.set_threshold(50_000, 20, 50)

@@ -12,7 +12,7 @@ from typing import Any
 
 from failover.cli import exit_codes, render
 from failover.cli.exit_codes import Stop
-from failover.cli.memory_tuning import collect_garbage_rarely, return_freed_memory
+from failover.cli.memory_tuning import return_freed_memory
 from failover.model.errors import FailoverError, StoreError, UsageError
 
 KUBECONFIGS_EVERY_S = 10.0
@@ -255,7 +255,6 @@ def _why(error: OSError) -> str:
 def _run(main: Coroutine[Any, Any, None]) -> None:
     """Run until a signal asks to stop; then stop cleanly."""
     return_freed_memory()
-    collect_garbage_rarely()
 
     async def until_signal() -> None:
         task = asyncio.ensure_future(main)

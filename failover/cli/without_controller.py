@@ -13,7 +13,6 @@ from failover.cli import exit_codes
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.last_known_policy import last_known
-from failover.cli.memory_tuning import collect_garbage_rarely
 from failover.cli.refusals import refusal_text
 from failover.cli.render import talk
 from failover.cli.views.follow_run import Follower, how_to_go_on, stands_still
@@ -64,7 +63,6 @@ def run_standalone(place: Place, request: dict[str, Any]) -> dict[str, Any]:
     """Carry out one command; return when the run that it started has ended or halted. Raises Stop."""
     alone = StandaloneCommand(place, request)
     try:
-        collect_garbage_rarely()
         return asyncio.run(alone.act())
     except KeyboardInterrupt:
         talk(f"\n{stands_still(alone.run)}" if alone.run else "\nnothing was changed")

@@ -2,9 +2,8 @@
 
 from collections.abc import Iterator, Mapping
 from datetime import timedelta
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from failover.controller.state.observed import ObservedFleet
 from failover.execution.runs.step_gate import is_stopping, may_begin, wait_began
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
@@ -20,13 +19,16 @@ from failover.model.plan import (
     is_change,
 )
 
+if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
+    from failover.controller.state.observed import ObservedFleet
+
 Held = Mapping[tuple[RunId, StepId], str]
 """The reason why each blocked step may not go yet."""
 
 NOTHING_HELD: Final[Held] = {}
 
 
-def run_row(run: Run, world: ObservedFleet | None = None, held: Held = NOTHING_HELD) -> dict[str, Any]:
+def run_row(run: Run, world: "ObservedFleet | None" = None, held: Held = NOTHING_HELD) -> dict[str, Any]:
     """One run's row. An active controller passes `world` and `held`, so that the row says how far a wait is and why a step is
     blocked.
     """
@@ -62,7 +64,7 @@ def run_row(run: Run, world: ObservedFleet | None = None, held: Held = NOTHING_H
     }
 
 
-def waits_for(run: Run, world: ObservedFleet | None, held: Held) -> str:
+def waits_for(run: Run, world: "ObservedFleet | None", held: Held) -> str:
     """What a run does or waits for now; "" for one that has ended or is halted."""
     if run.state is RunState.AWAITING_APPROVAL:
         return f"waits for approval: `failover plan --run {run.id}`, then `failover approve {run.id}`"
@@ -94,7 +96,7 @@ def _kept_back(step: Step, why: str) -> str:
     return f"{step.application}{place}: not yet: {why}"
 
 
-def _doing(run: Run, step: Step, progress: StepProgress, world: ObservedFleet | None) -> Iterator[str]:
+def _doing(run: Run, step: Step, progress: StepProgress, world: "ObservedFleet | None") -> Iterator[str]:
     """What a step does or waits for. Times are absolute."""
     if isinstance(step, WaitReadyStep) and step.soak_s:
         where = ", ".join(dict.fromkeys(cluster for cluster, _, _ in step.targets))
@@ -124,7 +126,7 @@ def _doing(run: Run, step: Step, progress: StepProgress, world: ObservedFleet | 
         yield f"changes zone {step.zone}"
 
 
-def _ready_of(step: WaitReadyStep, world: ObservedFleet) -> int:
+def _ready_of(step: WaitReadyStep, world: "ObservedFleet") -> int:
     """How many of the replicas that a step waits for were ready in the last inventory."""
     ready = 0
     for cluster, ref, count in step.targets:
