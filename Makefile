@@ -11,6 +11,8 @@ CASES ?= 2000
 CRASH_ARGS ?=
 # Tests start hundreds of programs. Without cached bytecode each would compile all of its modules again.
 unexport PYTHONDONTWRITEBYTECODE
+# These targets keep every core busy. Threads of numpy would only spin.
+test simulate: export OPENBLAS_NUM_THREADS := 1
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo federation test check bench simulate crashpoints quality disasters schema kube-servers lock clean

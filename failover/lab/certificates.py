@@ -30,10 +30,14 @@ class LabCertificates:
 
 
 def server_context(certificate: Path, key: Path) -> ssl.SSLContext:
-    """The TLS context of a server of the lab. Most of a lab's CPU is handshakes, and P-256 is the cheapest for both sides."""
+    """The TLS context of a server of the lab. Most of a lab's CPU is handshakes.
+
+    It takes the curve that a client offers, since asking for another costs a round trip. It issues no session tickets: probes
+    never resume a session.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
-    context.set_ecdh_curve("prime256v1")
+    context.num_tickets = 0
     return context
 
 

@@ -51,6 +51,7 @@ class Director:
         self._verdicts: dict[str, str] = {}
         self._worst: dict[str, str] = {}
         self._shown_entries = 0
+        self._journal: list[JournalEntry] = []
         self._fault_at: float | None = None
         self._kills = 0
         self._reader: StoreReader | None = None
@@ -280,15 +281,17 @@ class Director:
     # -- report --------------------------------------------------------------------------------------------------------
 
     def _entries(self) -> list[JournalEntry]:
+        """The whole journal. Each entry is decoded once: waits ask twenty times a second."""
         reader = open_reader(self.lab.state)
         try:
-            rows = reader.entries()
+            rows = reader.entries(after=self._journal[-1].sequence if self._journal else 0)
         finally:
             reader.close()
-        return [
+        self._journal += [
             from_plain(JournalEntry, {key: item for key, item in row.items() if key != "text"})
             for row in rows
         ]
+        return list(self._journal)
 
     def _runs(self) -> list[Run]:
         return moving(fold(self._entries()).values())

@@ -175,9 +175,11 @@ def _code_for(end: BaseException | None) -> int:
 
 def main() -> None:
     """Import what the programs need, then start them on request."""
+    gc.disable()  # imports leave hardly any garbage
     for name in (*PROGRAMS.values(), *IMPORTED):
         importlib.import_module(name)
     gc.freeze()
+    gc.enable()
     _serve()
 
 

@@ -11,6 +11,7 @@ import sqlite3
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
 from datetime import datetime, timedelta
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +31,7 @@ def inside(name: str, *modules: str) -> Any:
     )
 
 
+@cache
 def command_line() -> Any:
     """The tree of commands, as typer builds it, with every command registered."""
     import typer.main

@@ -1,16 +1,16 @@
 """A region's client endpoint as a process: `python -m tests.real.endpoint ADDRESS PORT CERTIFICATE KEY`."""
 
 import asyncio
-import ssl
 import sys
+from pathlib import Path
 
+from failover.lab.certificates import server_context
 from failover.lab.endpoints import Endpoint
 
 
 async def serve(address: str, port: int, certificate: str, key: str) -> None:
     """Until killed."""
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(certificate, key)
+    tls = server_context(Path(certificate), Path(key))
     await Endpoint(address, port, tls).start()
     await asyncio.Event().wait()
 

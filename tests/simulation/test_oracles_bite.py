@@ -104,7 +104,7 @@ CAUGHT = (
     ("takes-in-half", "I29", 1),
     ("takes-a-broken-file", "I29", 1),
     ("tells-twice", "I30", 2),
-    ("adopts-anything", "I31", 8),
+    ("adopts-anything", "I31", 24),
     ("creates-workloads-alone", "I32", 16),
     ("mends-in-an-incident", "I33", 8),
     ("keeps-secrets", "I34", 8),

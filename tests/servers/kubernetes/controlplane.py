@@ -260,7 +260,9 @@ class ControlPlane:
         if program not in self.programs:
             raise ServerFailed(f"{program} is missing: `make kube-servers` builds it.")
         command = [str(self.programs[program]), *flags]
-        return Process(program, command, folder=self.folder, environment={"HOME": str(self.folder)})
+        # With Go's default of 100, a server that starts spends much of its CPU on collecting garbage.
+        environment = {"HOME": str(self.folder), "GOGC": "400"}
+        return Process(program, command, folder=self.folder, environment=environment)
 
     def _etcd(self) -> Process:
         client = f"http://127.0.0.1:{self.etcd_port}"
