@@ -1,7 +1,8 @@
 """Raises alerts from verdicts and vantages. An alert keeps its start time for as long as it is active."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+
+from msgspec import Struct, structs
 
 from failover.health.sentences import duration
 from failover.health.state import HealthState
@@ -14,8 +15,7 @@ PATIENCE_INTERVALS = 3
 """Every real outage passes through PATH_PROBLEM and UNKNOWN, so these are reported only after so many intervals."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Found:
+class _Found(Struct, frozen=True, kw_only=True):
     code: str
     subject: str
     sentence: str
@@ -52,7 +52,7 @@ def raise_alerts(
         )
         for item in found
     )
-    return state._replace(alert_since=since), alerts
+    return structs.replace(state, alert_since=since), alerts
 
 
 def _automation(judgement: Judgement) -> Iterator[_Found]:

@@ -6,14 +6,14 @@ further failures that `fall` asks for run beside it. Elsewhere it starts with th
 abstention silenced the vantage that dissented, the clock starts now and never in the past.
 """
 
-from typing import NamedTuple
+from msgspec import Struct
 
 from failover.health.quorum import Tally
 from failover.model.policy import Timing
 from failover.model.verdict import VerdictKind
 
 
-class Confirmation(NamedTuple):
+class Confirmation(Struct, frozen=True):
     """How far an outage is confirmed. `confirming_s`: how long the clock has run, None while it is stopped. `needed_s`: how long
     it must run. `data_confirmed`: the data plane alone is confirmed.
     """

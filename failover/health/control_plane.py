@@ -12,6 +12,8 @@ one place alone never makes a control plane "down" (I1, I3).
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
+from msgspec import structs
+
 from failover.health.quorum import Tally
 from failover.health.series import Series
 from failover.health.state import HealthState, SignalKey
@@ -35,9 +37,11 @@ def note_hidden(
     timing = state.layout.policy.fleet.timing
     found: dict[ClusterName, frozenset[VantageName]] = {}
     for key in touched:
+        if key[2] != Signal.CONTROL_PLANE:
+            continue
         cluster = ClusterName(key[0])
         known, read_mono = state.hidden.get(cluster, frozenset()), readings.get(cluster)
-        if key[2] != Signal.CONTROL_PLANE.value or (not known and read_mono is None):
+        if not known and read_mono is None:
             continue
         asked = state.series[key]
         again = {name for name in known & set(asked) if _votes_again(asked[name], now_mono, timing)}
@@ -51,7 +55,7 @@ def note_hidden(
         }
         if again or silent:
             found[cluster] = (known - again) | silent
-    return state._replace(hidden={**state.hidden, **found}) if found else state
+    return structs.replace(state, hidden={**state.hidden, **found}) if found else state
 
 
 def _tells_nothing(control: Series, read_mono: float, timing: Timing) -> bool:
@@ -99,4 +103,4 @@ def with_reading(counted: Tally, seats: tuple[Seat, ...], read_until: float) -> 
     instead = sum(seat.abstains == HIDDEN for seat in seats)
     if view.state is not SignalState.DOWN and counted.up_votes + instead >= view.quorum:
         view = replace(view, state=SignalState.UP)
-    return counted._replace(view=view, read=True, fresh_until=min(counted.fresh_until, read_until))
+    return structs.replace(counted, view=view, read=True, fresh_until=min(counted.fresh_until, read_until))

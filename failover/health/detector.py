@@ -1,7 +1,9 @@
 """`judge`: observations in, verdicts out. Ties together votes, quorum, confirmation, hold-down, freeze and alerts."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct, structs
 
 from failover.health import warmup
 from failover.health.alerts import raise_alerts
@@ -48,14 +50,14 @@ def release_hold_down(state: HealthState, subject: Subject | None) -> HealthStat
         return subject.application is None and key.cluster == subject.cluster
 
     histories = {key: release(item) if meant(key) else item for key, item in state.histories.items()}
-    return state._replace(histories=histories, judged={})
+    return structs.replace(state, histories=histories, judged={})
 
 
 def lift_freeze(state: HealthState, now: Now) -> HealthState:
     """Ends the freeze on an operator's `resume`, and warms up again."""
     if state.freeze is None:
         return state
-    return warmup.restart(state._replace(freeze=None, calm_since_mono=None), now, "un-freeze")
+    return warmup.restart(structs.replace(state, freeze=None, calm_since_mono=None), now, "un-freeze")
 
 
 def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Judgement]:
@@ -67,9 +69,9 @@ def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Ju
     state = note_reports(state, inputs.reports)
     state, touched = take_in(state, inputs, now)
     if state.cordoned != inputs.cordoned or state.heartbeats is not inputs.heartbeats:
-        state = state._replace(cordoned=inputs.cordoned, heartbeats=inputs.heartbeats)
+        state = structs.replace(state, cordoned=inputs.cordoned, heartbeats=inputs.heartbeats)
     if voters != (state.suspects, state.cordoned):
-        state = state._replace(judged={}, seats={})
+        state = structs.replace(state, judged={}, seats={})
     state = warmup.finish(state, policy, now)
     state = note_hidden(state, touched, inputs.readings, now.mono)
     state, up_votes = _judge_all(state, touched, inputs.readings, now)
@@ -93,8 +95,7 @@ def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Ju
     return state, replace(judgement, alerts=alerts) if alerts else judgement
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Round:
+class _Round(Struct, frozen=True, kw_only=True):
     """The constants of one judgement. `touched`: signals with new observations. `intermittent`: clusters found to fail again and
     again. `readings`: when the controller last read each cluster.
     """
@@ -172,7 +173,8 @@ def _judge_all(
     for watched in layout.clusters:
         _judge_cluster(round_, watched, seats[watched.region], judged, histories, confirm_clocks)
     up_votes = {watched.cluster: judged[watched.subjects[0]].data.up_votes for watched in layout.clusters}
-    state = state._replace(
+    state = structs.replace(
+        state,
         judged_mono=now.mono,
         judged=judged,
         histories=histories,

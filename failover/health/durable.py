@@ -7,6 +7,8 @@ the monotonic clock tells how long the controller was away, so that a clock jump
 from dataclasses import dataclass
 from datetime import datetime
 
+from msgspec import structs
+
 from failover.health.damping import held
 from failover.health.detector import initial_state
 from failover.health.state import HealthState, History
@@ -90,8 +92,12 @@ def restore(saved: DurableHealth, now: Now, *, boot_id: str = "") -> HealthState
         away_s = max(0.0, now.mono - saved.saved_mono)
     histories = {item.subject: _history(item, saved.saved_at, away_s, now) for item in saved.histories}
     hidden = {item.cluster: frozenset(item.vantages) for item in saved.hidden}
-    return initial_state(now)._replace(
-        histories=histories, freeze=saved.freeze, hidden=hidden, returned=frozenset(saved.returned)
+    return structs.replace(
+        initial_state(now),
+        histories=histories,
+        freeze=saved.freeze,
+        hidden=hidden,
+        returned=frozenset(saved.returned),
     )
 
 

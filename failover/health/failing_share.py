@@ -5,6 +5,8 @@ Probes that were not made, and local faults, count neither as failed nor as answ
 
 from typing import NamedTuple
 
+from msgspec import Struct, structs
+
 from failover.model.observation import Observation
 
 WINDOW_S = 600.0
@@ -23,7 +25,7 @@ class Slot(NamedTuple):
     relapses: int
 
 
-class FailingShare(NamedTuple):
+class FailingShare(Struct, frozen=True):
     """The slots of the last ten minutes, and the latest failure with its time (monotonic seconds)."""
 
     slots: tuple[Slot, ...]
@@ -76,7 +78,7 @@ def note_probe(
     if failed:
         return FailingShare(slots, observation, measured_mono)
     assert known is not None
-    return known._replace(slots=slots) if any(slot.failed for slot in slots) else None
+    return structs.replace(known, slots=slots) if any(slot.failed for slot in slots) else None
 
 
 def _answered_since(began: float, until: float, interval_s: float) -> tuple[Slot, ...]:

@@ -7,6 +7,8 @@ that was moved away from is no news.
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from msgspec import structs
+
 from failover.health.state import HealthState
 from failover.health.suspicion import suspect_regions
 from failover.model.endpoints import has_endpoint
@@ -99,7 +101,7 @@ def note_returned(
     if not moved_away and not state.returned:
         return state
     returned = frozenset(moved_away) & (state.returned | _healthy(judgement, policy))
-    return state if returned == state.returned else state._replace(returned=returned)
+    return state if returned == state.returned else structs.replace(state, returned=returned)
 
 
 def _healthy(judgement: Judgement, policy: Policy) -> frozenset[RegionName]:
@@ -129,7 +131,7 @@ def update_freeze(
     """
     state = note_returned(state, judgement, policy, moved_away)
     if state.warm_cause is not None:
-        return state if state.calm_since_mono is None else state._replace(calm_since_mono=None)
+        return state if state.calm_since_mono is None else structs.replace(state, calm_since_mono=None)
     known = frozenset(moved_away) - state.returned
     wrong = {
         region: item
@@ -146,11 +148,11 @@ def update_freeze(
         sentence = f"{len(regions)} regions look wrong at once and the policy allows {limit}: {grounds}"
         since = state.freeze.since if state.freeze else now.wall
         freeze = Freeze(since=since, regions=regions, sentence=sentence)
-        return state._replace(freeze=freeze, calm_since_mono=None)
+        return structs.replace(state, freeze=freeze, calm_since_mono=None)
     if state.freeze is None:
         return state
     if state.calm_since_mono is None:
-        return state._replace(calm_since_mono=now.mono)
+        return structs.replace(state, calm_since_mono=now.mono)
     if now.mono - state.calm_since_mono < policy.fleet.timing.evidence_max_age_s:
         return state
-    return state._replace(freeze=None, calm_since_mono=None)
+    return structs.replace(state, freeze=None, calm_since_mono=None)

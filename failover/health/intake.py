@@ -7,6 +7,8 @@ import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
+from msgspec import structs
+
 from failover.health import warmup
 from failover.health.series import NEVER, Series, extend, forgive
 from failover.health.state import Boots, HealthState, Layout, SignalKey, Watched, origin_of
@@ -47,7 +49,7 @@ def keep_time(state: HealthState, policy: Policy, now: Now) -> HealthState:
     jump = origin_of(now) - state.origin
     if abs(jump.total_seconds()) > CLOCK_JUMP_S:
         freeze = replace(state.freeze, since=state.freeze.since + jump) if state.freeze else None
-        state = state._replace(origin=origin_of(now), freeze=freeze)
+        state = structs.replace(state, origin=origin_of(now), freeze=freeze)
         state = warmup.restart(state, now, "clock-jump")
     if now.mono - state.judged_mono > policy.fleet.timing.evidence_max_age_s:
         state = warmup.restart(state, now, "stall")
@@ -76,7 +78,8 @@ def adopt(state: HealthState, inputs: Inputs, now: Now) -> HealthState:
     }
     confirm_clocks = {key: clock for key, clock in state.confirm_clocks.items() if key in fresh.definitions}
     before = None if layout is None else layout.definitions
-    state = state._replace(
+    state = structs.replace(
+        state,
         layout=fresh,
         series=series,
         confirm_clocks=confirm_clocks,
@@ -124,7 +127,7 @@ def note_reports(state: HealthState, reports: Iterable[VantageReport]) -> Health
             key: {name: forgive(item) if name in turned else item for name, item in by_vantage.items()}
             for key, by_vantage in series.items()
         }
-    return state._replace(suspects=suspects, series=series)
+    return structs.replace(state, suspects=suspects, series=series)
 
 
 def take_in(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, frozenset[SignalKey]]:
@@ -163,7 +166,7 @@ def take_in(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, 
             excused=name in state.suspects,
         )
     series = {**state.series, **touched}
-    return state._replace(series=series, boots=boots, seen=seen), frozenset(touched)
+    return structs.replace(state, series=series, boots=boots, seen=seen), frozenset(touched)
 
 
 def _layout(inputs: Inputs) -> Layout:
@@ -226,7 +229,7 @@ def _boot(boots: Boots | None, observation: Observation, measured_mono: float) -
         return boots
     earlier = {name: last for name, last in boots.earlier.items() if name != boot_id}
     if measured_mono <= boots.newest_mono:
-        return boots._replace(earlier=_latest({**earlier, boot_id: sequence}))
+        return structs.replace(boots, earlier=_latest({**earlier, boot_id: sequence}))
     earlier[boots.current] = boots.sequence
     return Boots(current=boot_id, sequence=sequence, newest_mono=measured_mono, earlier=_latest(earlier))
 

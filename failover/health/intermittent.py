@@ -7,7 +7,8 @@ tenth as much for it. That takes a quorum. One vantage outside that sees the clu
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import NamedTuple
+
+from msgspec import Struct, structs
 
 from failover.health.failing_share import WINDOW_S
 from failover.health.series import Series
@@ -33,7 +34,7 @@ STAYS = 0.5
 LOOK_EVERY_S = 1.0
 
 
-class _Sight(NamedTuple):
+class _Sight(Struct, frozen=True):
     """What one vantage saw of one cluster. `failed_s`: of the last ten minutes. `share`: of its probes that failed, in ten
     minutes or in the last two, whichever is less.
     """
@@ -54,7 +55,7 @@ def update_intermittent(state: HealthState, now: Now) -> HealthState:
     if now.mono - state.looked_mono < LOOK_EVERY_S and state.warm_cause is None:
         return state
     found = tuple(_find(state, now)) if state.warm_cause is None else ()
-    return state._replace(intermittent=found, looked_mono=now.mono)
+    return structs.replace(state, intermittent=found, looked_mono=now.mono)
 
 
 def _find(state: HealthState, now: Now) -> Iterator[IntermittentFailure]:

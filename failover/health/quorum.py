@@ -5,7 +5,8 @@ vote on its control plane. One fresh "up" from outside is enough to prevent "dow
 """
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from failover.health.series import NEVER, Series
 from failover.health.votes import Seat, vote_of
@@ -23,7 +24,7 @@ SAMPLES_MIN = 12
 """With fewer probes an error share means nothing."""
 
 
-class Sight(NamedTuple):
+class Sight(Struct, frozen=True):
     """What one vantage sees of a signal; cached until its series changes or `until` is reached.
 
     `counts`: its probes may be counted at all. `fresh`: its latest probe is recent. `failing`: that probe is a failure that counts.
@@ -43,7 +44,7 @@ class Sight(NamedTuple):
     samples: float = 0.0
 
 
-class Tally(NamedTuple):
+class Tally(Struct, frozen=True):
     """The vote count of one signal of one subject.
 
     `confirm_floor`: earliest possible start of the confirm clock, None while it must not run. `first_failure`: of the current
@@ -111,7 +112,8 @@ def tally(
             if found is not None and found.last_success is not None and found.last_success > last_success:
                 last_success = found.last_success
     state = state_of(len(downs), ups, outside_ups, quorum)
-    missed_percent, witnesses = _missed_percent(sights), sum(map(_missed, sights))
+    missed_percent = _missed_percent(sights)
+    witnesses = sum(map(_missed, sights)) if missed_percent else 0
     return Tally(
         view=SignalView(
             signal=signal,
@@ -158,12 +160,16 @@ def _look(signal: Signal, seat: Seat, found: Series | None, timing: Timing, now_
     if fresh and not seat.abstains and signal is Signal.DATA_PLANE:
         window = timing.objective.window_s
         samples = min(window, found.measured_mono - found.began) / timing.interval_s + 1
-        ended = found.bad[: max(0, len(found.bad) - found.failures)]
-        bad = [at for at in ended if at > now_mono - window]
-        missed = len(bad)
-        going_on = 0 if found.failures >= timing.fall else len(found.bad) - len(ended)
-        ends += [at + window for at in bad[:1]]
-    until = min([end for end in ends if end >= now_mono], default=FOREVER)
+        if found.bad:
+            ended = found.bad[: max(0, len(found.bad) - found.failures)]
+            bad = [at for at in ended if at > now_mono - window]
+            missed = len(bad)
+            going_on = 0 if found.failures >= timing.fall else len(found.bad) - len(ended)
+            ends += [at + window for at in bad[:1]]
+    until = FOREVER
+    for end in ends:
+        if now_mono <= end < until:
+            until = end
     return Sight(
         seat=seat,
         series=found,
@@ -207,6 +213,8 @@ def _confirm_floor(
     In a large panel with a vantage to spare it starts with the first failures: the further ones that `fall` asks for run
     beside the confirmation. Elsewhere it starts with the "down" votes.
     """
+    if not failing and not downs:
+        return None
     witnesses = sum(sight.seat.outside for sight in failing)
     if starts_with_failures(timing, outside=witnesses, quorum=quorum):
         return _last_success_ended(outside, timing)

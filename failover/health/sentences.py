@@ -1,7 +1,5 @@
 """Writes the sentence of a verdict: which vantages see what, for how long, and what happens next."""
 
-from collections import Counter
-
 from failover.health.confirm import Confirmation
 from failover.health.quorum import Tally
 from failover.health.votes import HIDDEN
@@ -82,8 +80,8 @@ def _split(subject: Subject, data: SignalView) -> str:
 
 def _unknown(subject: Subject, data: SignalView) -> str:
     ups, downs = _count(data, Vote.UP), _count(data, Vote.DOWN)
-    why = Counter(item.reason for item in data.votes if item.vote is Vote.UNKNOWN and item.reason)
-    reasons = ", ".join(f"{count}x {reason}" for reason, count in sorted(why.items()))
+    why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
+    reasons = ", ".join([f"{why.count(reason)}x {reason}" for reason in sorted(set(why))])
     return (
         f"too few vantages have fresh results for {subject}: {ups} up, {downs} down, {data.quorum} of "
         f"{data.configured} needed{f' ({reasons})' if reasons else ''}; nothing moves without data"
@@ -99,10 +97,11 @@ def _count(view: SignalView, vote: Vote) -> int:
 
 
 def _outcomes(view: SignalView) -> str:
-    counted = Counter(
-        vote.outcome.value for vote in view.votes if vote.vote is Vote.DOWN and vote.outcome is not None
-    )
-    return ", ".join(name for name, _ in sorted(counted.items(), key=lambda pair: (-pair[1], pair[0])))
+    """How probes failed, the most frequent way first."""
+    seen: list[str] = [
+        vote.outcome for vote in view.votes if vote.outcome is not None and vote.vote is Vote.DOWN
+    ]
+    return ", ".join(sorted(sorted(set(seen)), key=seen.count, reverse=True))
 
 
 def duration(seconds: float) -> str:

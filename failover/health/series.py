@@ -5,7 +5,9 @@ gap longer than the evidence limit the count starts again, because what came bef
 `rise` successes like every other; warm-up (I7) takes as long.
 """
 
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct, structs
 
 from failover.health.failing_share import FailingShare, note_probe
 from failover.model.observation import Observation, Outcome, Signal
@@ -18,9 +20,8 @@ LOCAL_BRIDGE = 3
 """Local faults bridge a gap of at most this many evidence limits: a failure an hour ago is no evidence."""
 
 
-class Series(NamedTuple):
-    """All times are the controller's monotonic seconds at which a probe ended. (A tuple: every observation makes one, and a
-    frozen dataclass takes four times as long to make.)
+class Series(Struct, frozen=True):
+    """All times are the controller's monotonic seconds at which a probe ended.
 
     `boot_id`, `sequence`: of the newest observation taken in. `definition`: hash of the probe that it comes from.
     `heard_mono`: newest of any outcome, `measured_mono`: newest that counts (`latest`); `failures`, `successes`:
@@ -116,7 +117,8 @@ def extend(
         if series.failing is not None or outcome is not Outcome.OK:
             known = series.failing if series.warm_up_id == warm_up_id else None
             changes["failing"] = _failing(series, known, observation, measured_mono, changes["began"], timing)
-    return series._replace(
+    return structs.replace(
+        series,
         boot_id=observation.boot_id,
         sequence=observation.sequence,
         heard_mono=max(series.heard_mono, measured_mono),
@@ -168,7 +170,7 @@ def _objective(
 
 def forgive(series: Series) -> Series:
     """Drops the current failures: the vantage has found that it is itself at fault (I5)."""
-    return series._replace(failures=0, first_failure=None, down_since=None, bad=(), failing=None)
+    return structs.replace(series, failures=0, first_failure=None, down_since=None, bad=(), failing=None)
 
 
 def _broken_off(series: Series, measured_mono: float, timing: Timing) -> bool:
@@ -181,7 +183,8 @@ def _broken_off(series: Series, measured_mono: float, timing: Timing) -> bool:
 
 
 def _anew(series: Series, timing: Timing) -> Series:
-    return series._replace(
+    return structs.replace(
+        series,
         failures=0,
         successes=0,
         first_failure=None,

@@ -1,13 +1,14 @@
 """What the detector remembers between two judgements, as frozen values whose mappings are never changed in place.
 
 All times are the controller's monotonic seconds, so a jump of the wall clock shortens nothing; `origin` converts them to wall time
-for display. Values created many times a second are NamedTuples, which are four times as fast to create as frozen dataclasses.
+for display. Values created many times a second are msgspec structs, which are much faster to create and copy than dataclasses.
 """
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from failover.health.quorum import Tally
 from failover.health.series import Series
@@ -21,7 +22,7 @@ SignalKey = tuple[str, str, str]
 """Cluster, application ("" for the cluster itself), signal: as `ProbeDefinition.key`."""
 
 
-class Boots(NamedTuple):
+class Boots(Struct, frozen=True):
     """The current boot of a vantage with its newest observation. `earlier`: the last sequence number of each earlier boot."""
 
     current: str
@@ -68,7 +69,7 @@ class Layout:
     vantages: frozenset[VantageName]
 
 
-class Judged(NamedTuple):
+class Judged(Struct, frozen=True):
     """A cached verdict and the vote counts behind it. It stands until `valid_until`, unless new observations arrive."""
 
     verdict: Verdict
@@ -77,7 +78,7 @@ class Judged(NamedTuple):
     valid_until: float
 
 
-class HealthState(NamedTuple):
+class HealthState(Struct, frozen=True):
     """Everything that the next call of `judge` builds on.
 
     `durable.py` saves `histories`, `freeze`, `returned` and `hidden` for the next process. All else is in memory only, and a

@@ -6,6 +6,8 @@ Acting earlier could take missing data for a fleet that is down.
 
 from collections.abc import Iterator
 
+from msgspec import structs
+
 from failover.health.series import Series
 from failover.health.state import HealthState
 from failover.model.ids import VantageName
@@ -19,7 +21,8 @@ JUDGED_SIGNALS = (Signal.DATA_PLANE.value, Signal.CONTROL_PLANE.value)
 
 def restart(state: HealthState, now: Now, cause: str) -> HealthState:
     """Begins a new warm-up. Earlier probe counts are ignored and the confirm clocks restart."""
-    return state._replace(
+    return structs.replace(
+        state,
         warm_since_mono=now.mono,
         warm_cause=cause,
         warm_up_id=state.warm_up_id + 1,
@@ -37,7 +40,7 @@ def finish(state: HealthState, policy: Policy, now: Now) -> HealthState:
     least_s = timing.rise * timing.interval_s * (1 - timing.jitter)
     if now.mono - state.warm_since_mono < least_s or _ready(state, policy, now) < policy.fleet.quorum:
         return state
-    return state._replace(warm_cause=None)
+    return structs.replace(state, warm_cause=None)
 
 
 def describe(state: HealthState, policy: Policy, now: Now) -> WarmUp | None:

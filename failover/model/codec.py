@@ -9,13 +9,15 @@ import hashlib
 import json
 import types
 from collections.abc import Callable, Mapping
-from dataclasses import MISSING, Field, field, fields, is_dataclass
+from dataclasses import MISSING, field, fields, is_dataclass
 from datetime import UTC, datetime, timedelta
 from enum import Enum
 from functools import cache
 from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
 
 T = TypeVar("T")
+SCALARS = frozenset((str, int, float, bool))
+"""JSON holds these as they are."""
 
 
 class DecodeError(ValueError):
@@ -29,40 +31,30 @@ def later(default: Any) -> Any:
     return field(default=default, metadata={"later": True})
 
 
-def _written(item: "Field[Any]", value: Any) -> bool:
-    return not (item.metadata.get("later") and value == item.default)
-
-
 def to_plain(value: Any) -> Any:
     """Plain JSON data of a value. Raises TypeError for an unsupported type."""
-    if value is None or isinstance(value, bool | int | float):
+    if value is None or type(value) in SCALARS:
+        return value
+    if isinstance(value, datetime):
+        return value.astimezone(UTC).isoformat().replace("+00:00", "Z")
+    if isinstance(value, tuple | list):
+        return [to_plain(item) for item in value]
+    if isinstance(value, int | float):
         return value
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, str):
         return str(value)
-    if isinstance(value, datetime):
-        return value.astimezone(UTC).isoformat().replace("+00:00", "Z")
     if isinstance(value, timedelta):
         return value.total_seconds()
     if is_dataclass(value) and not isinstance(value, type):
-        plain = {
-            item.name: to_plain(found)
-            for item in fields(value)
-            if _written(item, found := getattr(value, item.name))
-        }
-        kind = getattr(type(value), "kind", None)
-        if isinstance(kind, str) and "kind" not in plain:
-            plain["kind"] = str(kind)
-        return plain
+        return {name: to_plain(item) for name, item in one_level(value).items()}
     if isinstance(value, Mapping):
         return {
             str(key): to_plain(item) for key, item in sorted(value.items(), key=lambda pair: str(pair[0]))
         }
     if isinstance(value, frozenset | set):
         return [to_plain(item) for item in sorted(value)]
-    if isinstance(value, tuple | list):
-        return [to_plain(item) for item in value]
     raise TypeError(f"the codec does not know {type(value).__name__}")
 
 
@@ -126,7 +118,7 @@ def _hints(cls: type) -> dict[str, Any]:
 def _decode(target: Any, data: Any, path: str) -> Any:
     while hasattr(target, "__supertype__"):  # NewType
         target = target.__supertype__
-    if target is Any or target is object:
+    if (type(data) is target and target in SCALARS) or target is Any or target is object:
         return data
     origin = get_origin(target)
     if origin in (Union, types.UnionType):

@@ -3,6 +3,7 @@
 import random
 
 import pytest
+from msgspec import structs
 
 from failover.health import Inputs, judge
 from failover.model.ids import VantageName
@@ -72,7 +73,7 @@ def test_reuse_changes_nothing(seed: int) -> None:
             reports=world.reports(),
             cordoned=world.cordoned,
         )
-        fresh = fresh._replace(judged={})
+        fresh = structs.replace(fresh, judged={})
         fresh, recounted = judge(fresh, inputs, world.now())
         world.state, world.judgement = judge(world.state, inputs, world.now())
         assert essence(world.judgement) == essence(recounted)

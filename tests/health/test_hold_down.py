@@ -6,6 +6,7 @@ from datetime import timedelta
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec import structs
 
 from failover.health import durable, initial_state, release_hold_down, restore
 from failover.health.damping import held, note_verdict, release
@@ -87,7 +88,8 @@ def test_an_ack_releases_and_the_next_hold_is_longer_all_the_same() -> None:
 
 
 def test_an_ack_of_a_cluster_is_one_of_its_applications_too() -> None:
-    state = initial_state(at(100.0))._replace(
+    state = structs.replace(
+        initial_state(at(100.0)),
         histories={
             NORTH_SUBJECT: flapped(3),
             replace(NORTH_SUBJECT, application="shop"): flapped(3),
@@ -107,7 +109,7 @@ def at(mono: float, jump: float = 0.0) -> Now:
 
 
 def saved_at(now: Now, boot: str) -> object:
-    state = initial_state(now)._replace(histories={NORTH_SUBJECT: flapped(3)})
+    state = structs.replace(initial_state(now), histories={NORTH_SUBJECT: flapped(3)})
     return durable(state, now, boot_id=boot)
 
 

@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
+from msgspec import structs
+
 from failover.controller.ports import Ports
 from failover.controller.state.context import Context
 from failover.health import HealthState, Inputs, initial_state, judge
@@ -97,7 +99,7 @@ def single_probe_judgement(
     )
     definitions = {item.key: item.definition_hash for item, _ in asked}
     hidden = dict.fromkeys(_silent_on_readiness(policy, asked), frozenset({outside.name}))
-    state = initial_state(now)._replace(warm_cause=None, histories=known.histories, hidden=hidden)
+    state = structs.replace(initial_state(now), warm_cause=None, histories=known.histories, hidden=hidden)
     inputs = Inputs(policy=lone, definitions=definitions, received=received, readings=readings)
     _, judgement = judge(state, inputs, now)
     return replace(judgement, freeze=None, alerts=())

@@ -301,7 +301,7 @@ class Context:
         """What follows from all runs. It stays the same object until a run or the policy changes."""
         runs = tuple(self.runs.values())
         if self._history is None or not self._history.is_about(runs, self.policy):
-            self._history = RunHistory(runs, self.policy)
+            self._history = RunHistory(runs, self.policy, self._history)
         return self._history
 
     def busy(self) -> tuple[tuple[ApplicationName, RunId], ...]:

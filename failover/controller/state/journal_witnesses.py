@@ -51,10 +51,10 @@ class JournalWitnesses:
         )
         if proven:
             context.told_head = max(context.told_head, head)
-        if not context.leadership.acting(context.now()) or head <= context.people.doubt_resolved_at_head:
-            return
         known = context.journal_marks.get(head)
         if head <= context.journal_head and (known is None or mark in ("", known)):
+            return
+        if not context.leadership.acting(context.now()) or head <= context.people.doubt_resolved_at_head:
             return
         holds = f"none after {context.journal_head}" if head > context.journal_head else "another one there"
         self._claims[report.vantage] = _Claim(head=head, holds=holds)

@@ -4,7 +4,7 @@ A dropped observation is no data, and no data never means down (I1). Each vantag
 can push out what another has seen.
 """
 
-from collections import OrderedDict, deque
+from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterator
 
 from failover.controller.state.blind_causes import Cause
@@ -51,11 +51,11 @@ class Inbox:
     """Stamps observations with their time of arrival. `heartbeats`: the latest of each cluster."""
 
     def __init__(self) -> None:
-        self._received: dict[VantageName, deque[Received]] = {}
+        self._received: dict[VantageName, deque[Received]] = defaultdict(lambda: deque(maxlen=INBOX_MAX))
         self._reports: dict[VantageName, VantageReport] = {}
         self.seen: dict[VantageName, float] = {}
         self.heartbeats: dict[ClusterName, float] = {}
-        self._numbered: dict[tuple[str, str], Numbered] = {}
+        self._numbered: dict[tuple[str, str], Numbered] = defaultdict(Numbered)
         self.dropped = 0
 
     def put(self, observation: Observation, now: Now) -> None:
@@ -86,7 +86,7 @@ class Inbox:
         return True
 
     def _newer(self, who: tuple[str, str], boot_id: str, sequence: int, now: Now) -> bool:
-        return self._numbered.setdefault(who, Numbered()).newer(boot_id, sequence, now.mono)
+        return self._numbered[who].newer(boot_id, sequence, now.mono)
 
     def causes(self, now: Now) -> Iterator[Cause]:
         """Names that two processes use at once. A vantage's observations are then a mixture, and its vote is worth little."""
@@ -113,7 +113,7 @@ class Inbox:
         return received, reports
 
     def _append(self, observation: Observation, now: Now) -> None:
-        queue = self._received.setdefault(observation.vantage, deque(maxlen=INBOX_MAX))
+        queue = self._received[observation.vantage]
         if len(queue) == INBOX_MAX:
             self.dropped += 1
         queue.append(

@@ -15,7 +15,7 @@ from failover.execution.runs.displaced import (
 from failover.execution.runs.external_changes import ScaleChanges
 from failover.execution.runs.prepared import prepared_replicas, standing_preparations
 from failover.execution.runs.silent_deploys import Unfinished, fell_silent, unproven
-from failover.model.ids import ApplicationName, RegionName
+from failover.model.ids import ApplicationName, RegionName, RunId
 from failover.model.journal import Run
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
@@ -25,8 +25,12 @@ from failover.model.snapshot import Displacement, PreparedReplicas
 class RunHistory:
     """Each answer is computed once: runs change with the journal, and every tick asks."""
 
-    def __init__(self, runs: tuple[Run, ...], policy: Policy) -> None:
+    def __init__(self, runs: tuple[Run, ...], policy: Policy, before: "RunHistory | None" = None) -> None:
+        """`before`: the history that this one replaces. Runs that have not changed since keep their summaries."""
         self.runs, self.policy = runs, policy
+        self._summarised: dict[RunId, tuple[Run, RunSummary]] = (
+            before._summarised if before is not None and before.policy is policy else {}
+        )
 
     def is_about(self, runs: tuple[Run, ...], policy: Policy) -> bool:
         """Whether the answers hold for these runs and this policy."""
@@ -63,7 +67,13 @@ class RunHistory:
 
     @cached_property
     def summaries(self) -> tuple[RunSummary, ...]:
-        return tuple(summarise(run, self.policy.fleet) for run in self.runs)
+        return tuple(map(self._summary_of, self.runs))
+
+    def _summary_of(self, run: Run) -> RunSummary:
+        known = self._summarised.get(run.id)
+        if known is None or known[0] is not run:
+            known = self._summarised[run.id] = (run, summarise(run, self.policy.fleet))
+        return known[1]
 
     @cached_property
     def unfinished_deploys(self) -> frozenset[Unfinished]:

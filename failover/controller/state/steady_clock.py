@@ -10,6 +10,7 @@ from failover.model.time import Now
 
 SLEW = timedelta(seconds=1)
 """Smaller differences are corrections by NTP, and no jump."""
+NO_JUMP = timedelta()
 
 
 class JumpFreeWallClock:
@@ -35,7 +36,7 @@ class JumpFreeWallClock:
         origin = now.wall - timedelta(seconds=now.mono)
         if self.origin is None or abs(origin - self.origin) < SLEW:
             self.origin = origin
-            return timedelta()
+            return NO_JUMP
         return origin - self.origin
 
     def accept(self, now: Now) -> None:

@@ -128,14 +128,9 @@ def find_overwritten_scales(
         cluster, ref = step.cluster, step.workload
         seen = by_cluster.get(cluster)
         state = seen.workload(ref) if seen is not None else None
-        if (
-            seen is None
-            or state is None
-            or (cluster, ref) in changes.unsettled
-            or now.wall_of(seen.taken_mono) <= at
-        ):
+        if seen is None or state is None or (other := set_back(step, state)) is None:
             continue
-        if (other := set_back(step, state)) is not None:
+        if (cluster, ref) not in changes.unsettled and now.wall_of(seen.taken_mono) > at:
             found.append(
                 OverwrittenScale(
                     run=run,
@@ -164,12 +159,13 @@ def set_back(step: ScaleStep, state: WorkloadState) -> SetBack | None:
         what = f"minReplicas of horizontalpodautoscaler/{state.ref.namespace}/{scaler.name}"
         who = scaler.owner or other_manager(scaler.managers)
         return SetBack(manager=who, what=what, value=scaler.min_replicas)
-    who = other_manager(state.managers)
     if scaler is None:
-        changed = _against(step, state.wanted)
+        owner, changed = "", _against(step, state.wanted)
     else:
-        who, changed = scaler.owner or who, state.wanted < min(step.after, scaler.min_replicas)
-    return SetBack(manager=who, what=str(state.ref), value=state.wanted) if changed else None
+        owner, changed = scaler.owner, state.wanted < min(step.after, scaler.min_replicas)
+    if not changed:
+        return None
+    return SetBack(manager=owner or other_manager(state.managers), what=str(state.ref), value=state.wanted)
 
 
 def other_manager(managers: Collection[str]) -> str:

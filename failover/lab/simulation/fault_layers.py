@@ -32,9 +32,8 @@ class Layers(dict[Any, list[tuple[int, Any]]]):
         """Keys with an active fault."""
         return tuple(self)
 
-    def has(self, key: Any) -> bool:
-        """True while a fault with this key is active."""
-        return key in self
+    has = dict.__contains__
+    """True while a fault with this key is active."""
 
     def top(self, key: Any, default: Any) -> Any:
         """The value of the newest fault with this key, or `default`."""

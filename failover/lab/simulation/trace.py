@@ -1,7 +1,8 @@
 """Events of a simulation, which oracles receive in order. `at` is monotonic time in seconds."""
 
 from dataclasses import dataclass, field
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from failover.model.journal import JournalEntry
 from failover.model.observation import Observation, Outcome
@@ -16,7 +17,7 @@ class Event:
     holder: str = ""
 
 
-class ObservationReceived(NamedTuple):
+class ObservationReceived(Struct, frozen=True):
     """A controller received an observation.
 
     `measured`: when the probe ended. `actual`: the true outcome, which a faulty vantage may misreport.

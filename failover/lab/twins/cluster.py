@@ -310,12 +310,10 @@ class TwinCluster:
 
     async def wait_for_change(self, states: Sequence[WorkloadState], within_s: float) -> None:
         until = self._world.clock.now().mono + within_s
+        known = [replace(state, waiting=None, longest_start_s=None) for state in states]
         while self._world.clock.now().mono < until:
             await self._world.clock.sleep(min(0.1, within_s))
-            if any(
-                self._world.state(state.ref) != replace(state, waiting=None, longest_start_s=None)
-                for state in states
-            ):
+            if any(self._world.state(state.ref) != state for state in known):
                 return
 
     async def has_pods(self, workload: WorkloadRef) -> bool:

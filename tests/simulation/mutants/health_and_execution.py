@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from failover.controller import app
 from failover.controller.decisions import operator_commands
 from failover.controller.runs import apply_changes, raise_fence
@@ -51,7 +53,7 @@ def unknown_is_down() -> list[Patch]:
         silent = sight.counts and sight.view.vote is Vote.UNKNOWN and not sight.view.failures
         if not silent or sight.seat.abstains:
             return sight
-        return sight._replace(view=replace(sight.view, vote=Vote.DOWN), failing=True)
+        return structs.replace(sight, view=replace(sight.view, vote=Vote.DOWN), failing=True)
 
     return [
         (quorum, "_look", look),
