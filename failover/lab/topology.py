@@ -11,7 +11,6 @@ import yaml
 from failover.web.tokens import token_digest
 
 ZONE = "lab.test"
-ENDPOINT_PORT = 8443
 
 
 NODE = {"cpu": "32", "memory": "128Gi", "pods": "250"}

@@ -16,8 +16,6 @@ from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, ServerAnswer, Verification, ZoneChange
 
-JOURNAL_SCHEMA = 1
-
 
 class RunState(StrEnum):
     """State of a run. The last five are final."""

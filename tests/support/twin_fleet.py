@@ -10,7 +10,6 @@ from failover.controller.app import SHIPPED_PACE, Controller, build
 from failover.controller.clock import InlineCompute
 from failover.controller.ports import ApiServer, Identity, Ports
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
-from failover.lab.twins.prober import PathWorld, TwinProber
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.lab.twins.zone import TwinZone, ZoneWorld
 from failover.lab.virtual import VirtualClock
@@ -20,6 +19,7 @@ from failover.model.policy import Policy, WorkloadRef
 from failover.model.ports import Clock, Store
 from failover.model.telemetry import TelemetryEvent
 from failover.probes import ProbeRunner
+from tests.support.twin_prober import PathWorld, TwinProber
 
 VIRTUAL_PACE = replace(SHIPPED_PACE, tick_s=0.25, meters_its_loop=False)
 """On a virtual clock, which has no lag: fewer turns of the loop make long stories short."""
