@@ -22,8 +22,8 @@ from failover.model.telemetry import TelemetryEvent
 from failover.policy.certificates import read_certificates
 from failover.policy.secrets import read_private_file
 from failover.probes import ProberSet
+from failover.store.backends import open_store
 from failover.store.processes import boot_id
-from failover.store.sqlite import SQLiteStore
 
 if TYPE_CHECKING:
     from failover.kube.cluster import KubeCluster
@@ -94,7 +94,7 @@ async def open_ports(
     StoreError.
     """
     clock = SystemClock()
-    store = await SQLiteStore.open(state, clock)
+    store = await open_store(state, clock)
     teller = telemetry or SilentTelemetry()
     clusters, problems = open_clusters(policy, clock)
     zones = open_zones(policy, clock)

@@ -207,13 +207,19 @@ class ObjectStep:
     action: ObjectAction = later(ObjectAction.APPLY)
 
 
-Step: TypeAlias = ScaleStep | WaitReadyStep | ChangeRecordsStep | WaitStep | ProveGoneStep | ObjectStep
-_CHANGES = (ScaleStep, ChangeRecordsStep, ObjectStep)
+# The table of steps. The step machine and `may_go` treat a step by the row that it stands in.
+ChangeStep: TypeAlias = ScaleStep | ChangeRecordsStep | ObjectStep
+"""Steps that change something outside: permitted, journaled, sent, and read back after a crash."""
+ConditionStep: TypeAlias = WaitReadyStep | ProveGoneStep
+"""Steps that wait until a condition holds, for `deadline_s` at most."""
+Step: TypeAlias = ChangeStep | ConditionStep | WaitStep
+ClusterStep: TypeAlias = ScaleStep | ProveGoneStep | ObjectStep
+"""Steps of any row that need the API server of one `cluster`."""
 
 
 def target_of(step: Step) -> str:
     """The cluster or zone that must answer for a step; "" for steps that concern several."""
-    if isinstance(step, ScaleStep | ProveGoneStep | ObjectStep):
+    if isinstance(step, ClusterStep):
         return f"cluster/{step.cluster}"
     return f"zone/{step.zone}" if isinstance(step, ChangeRecordsStep) else ""
 
@@ -238,9 +244,9 @@ def _grouped(steps: Iterable[Step], key: Callable[[Step], str]) -> Mapping[str, 
     return {name: tuple(group) for name, group in found.items()}
 
 
-def is_change(step: Step) -> TypeGuard[ScaleStep | ChangeRecordsStep | ObjectStep]:
+def is_change(step: Step) -> TypeGuard[ChangeStep]:
     """The step changes something outside. All others wait."""
-    return isinstance(step, _CHANGES)
+    return isinstance(step, ChangeStep)
 
 
 def is_shed(step: Step) -> TypeGuard[ScaleStep]:

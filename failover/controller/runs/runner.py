@@ -6,7 +6,7 @@ Each run has one worker a cluster and one a zone, so that a slow target delays n
 import asyncio
 from collections import defaultdict
 from collections.abc import Coroutine, Sequence
-from typing import Any
+from typing import Any, assert_never
 
 from failover.controller.runs.object_steps import ObjectSteps
 from failover.controller.runs.raise_fence import FenceRaiser
@@ -33,7 +33,7 @@ from failover.model.errors import StoreError
 from failover.model.ids import RunId
 from failover.model.journal import Run, RunClosed, RunState, RunWidened, StepDone, StepFailed
 from failover.model.objects import ObjectAction
-from failover.model.plan import ObjectStep, RunKind, ScaleStep, worker_of
+from failover.model.plan import ChangeRecordsStep, ConditionStep, ObjectStep, RunKind, ScaleStep, worker_of
 
 IDLE_S = 0.5
 DEFECT_S = 10.0
@@ -171,7 +171,7 @@ class Runner:
     async def _work(self, run: Run, target: str, actions: list[Attempt | ReadBack | Observe]) -> None:
         """One round at one target. An error of the store ends it. An unexpected error is reported, and delays the next round."""
         try:
-            await self._round(run, target, actions)
+            await self._round(run, actions)
         except StoreError as error:
             self._context.emit_event("journal.trouble", f"{target}: {error}", page=True, run=run.id)
             await self._context.ports.clock.sleep(IDLE_S)
@@ -181,19 +181,18 @@ class Runner:
         finally:
             self._context.news.set()
 
-    def _round(
-        self, run: Run, target: str, actions: list[Attempt | ReadBack | Observe]
-    ) -> Coroutine[Any, Any, None]:
-        first = actions[0]
-        if target.startswith("wait/"):
+    def _round(self, run: Run, actions: list[Attempt | ReadBack | Observe]) -> Coroutine[Any, Any, None]:
+        step = actions[0].step
+        if isinstance(step, ConditionStep):
             return self._waiting.observe(run, [action for action in actions if isinstance(action, Observe)])
-        if isinstance(first.step, ScaleStep):
-            return self._scale.round(run, first.step.cluster, actions)
-        if isinstance(first.step, ObjectStep) and first.step.action is not ObjectAction.APPLY:
-            return self._removal.round(run, first.step.cluster, actions)
-        if isinstance(first.step, ObjectStep):
-            return self._objects.round(run, first.step.cluster, actions)
-        return self._records.round(run, actions)
+        if isinstance(step, ScaleStep):
+            return self._scale.round(run, step.cluster, actions)
+        if isinstance(step, ObjectStep):
+            steps = self._objects if step.action is ObjectAction.APPLY else self._removal
+            return steps.round(run, step.cluster, actions)
+        if isinstance(step, ChangeRecordsStep):
+            return self._records.round(run, actions)
+        assert_never(step)
 
     async def _wait(self, agenda: Agenda) -> None:
         """Sleep until something changes, or until the time that the agenda names."""

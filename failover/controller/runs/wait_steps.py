@@ -7,6 +7,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from typing import assert_never
 
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.stuck_waits import cannot_end
@@ -16,7 +17,14 @@ from failover.execution.runs.step_gate import wait_began
 from failover.execution.runs.step_machine import Observe
 from failover.model.ids import ClusterName, RunId, StepId
 from failover.model.journal import Run, StepDone, StepFailed
-from failover.model.plan import ProveGoneStep, ScaleStep, Step, WaitReadyStep
+from failover.model.plan import (
+    ChangeRecordsStep,
+    ConditionStep,
+    ProveGoneStep,
+    ScaleStep,
+    Step,
+    WaitReadyStep,
+)
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 
@@ -69,8 +77,10 @@ class WaitingSteps:
                 event = self._ready(run, step, since)
             elif isinstance(step, ProveGoneStep):
                 event = self._stopped(run, step, since)
+            elif isinstance(step, ChangeRecordsStep):
+                continue  # its zone's worker reads it back
             else:
-                continue
+                assert_never(step)
             if event is not None:
                 events.append(event)
         if events:
@@ -233,7 +243,7 @@ class WaitingSteps:
             return StepDone(step=step.id, note="no replica is left")
         return self._late(run, step, f"{step.workload} may still run in {step.cluster}")
 
-    def _late(self, run: Run, step: WaitReadyStep | ProveGoneStep, sentence: str) -> Ended | None:
+    def _late(self, run: Run, step: ConditionStep, sentence: str) -> Ended | None:
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if waited <= step.deadline_s:
             return None

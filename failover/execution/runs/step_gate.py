@@ -15,13 +15,13 @@ from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import Run, RunState, StepProgress, StepState
 from failover.model.plan import (
     ChangeRecordsStep,
-    ObjectStep,
+    ClusterStep,
+    ConditionStep,
     Phase,
     Plan,
     ProveGoneStep,
     ScaleStep,
     Step,
-    WaitReadyStep,
     WaitStep,
     target_of,
 )
@@ -136,13 +136,13 @@ def _by_journal(
     run: Run, step: Step, progress: StepProgress, heard: dict[str, datetime | None], now: datetime
 ) -> StepAnswer:
     """The answer as far as the journal tells: waits that have an end, too many attempts, targets that do not answer."""
-    if isinstance(step, ScaleStep | ProveGoneStep | ObjectStep) and step.cluster in lost_clusters(run):
+    if isinstance(step, ClusterStep) and step.cluster in lost_clusters(run):
         code = "outcome-unknown" if progress.state is StepState.INTENDED else "target-lost"
         return _fail(code, f"{step.cluster} no longer answers, and the run gives way")
     if isinstance(step, WaitStep):
         until = wait_began(run, step) + timedelta(seconds=step.seconds)
         return GO if now >= until else _wait("wait", step.reason, until)
-    if isinstance(step, WaitReadyStep | ProveGoneStep):
+    if isinstance(step, ConditionStep):
         return GO
     if progress.not_before is not None and now < progress.not_before:
         return _wait("back-off", progress.note or str(progress.result), progress.not_before)
@@ -306,7 +306,7 @@ def wait_began(run: Run, step: Step) -> datetime:
     Waits with a deadline start again after a halt. The wait for an old TTL does not.
     """
     times = [run.steps[needed].since for needed in step.needs]
-    if isinstance(step, WaitReadyStep | ProveGoneStep) and run.resumed_at is not None:
+    if isinstance(step, ConditionStep) and run.resumed_at is not None:
         times.append(run.resumed_at)
     return max(times, default=run.opened_at)
 

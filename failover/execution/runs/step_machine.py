@@ -13,12 +13,10 @@ from failover.execution.runs.step_gate import NONE_BLOCKED, Blocked, May, is_sto
 from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.plan import (
     ChangeRecordsStep,
-    ObjectStep,
-    ProveGoneStep,
+    ChangeStep,
+    ConditionStep,
     RunKind,
-    ScaleStep,
     Step,
-    WaitReadyStep,
     WaitStep,
     is_change,
 )
@@ -32,21 +30,21 @@ BACK_OFF_MAX_S = 15.0
 class Attempt:
     """Read the target, ask for a permit, journal the intent, send, journal the effect."""
 
-    step: ScaleStep | ChangeRecordsStep | ObjectStep
+    step: ChangeStep
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadBack:
     """An intent without a known effect: read the target and settle it."""
 
-    step: ScaleStep | ChangeRecordsStep | ObjectStep
+    step: ChangeStep
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Observe:
     """Check whether what the step waits for has happened."""
 
-    step: WaitReadyStep | ProveGoneStep | ChangeRecordsStep
+    step: ConditionStep | ChangeRecordsStep
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,7 +111,7 @@ def _action(step: Step, state: StepState) -> Action:
     """The next action of a step that may go."""
     if isinstance(step, WaitStep):
         return FinishWait(step=step)
-    if isinstance(step, WaitReadyStep | ProveGoneStep):
+    if isinstance(step, ConditionStep):
         return Observe(step=step)
     if state is StepState.EFFECTED and isinstance(step, ChangeRecordsStep):
         return Observe(step=step)

@@ -1,0 +1,68 @@
+"""Says what each kind of step does or waits for, as `status` and `history` show it."""
+
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from failover.execution.runs.step_gate import wait_began
+from failover.model.journal import Run, StepProgress, StepState
+from failover.model.plan import (
+    ChangeRecordsStep,
+    ObjectStep,
+    ProveGoneStep,
+    ScaleStep,
+    Step,
+    WaitReadyStep,
+    WaitStep,
+)
+
+if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
+    from failover.controller.state.observed import ObservedFleet
+
+
+def describe_blocked(step: Step, why: str) -> str:
+    """Why a step may not go yet, with its application and cluster."""
+    place = f" in {step.cluster}" if isinstance(step, ScaleStep | ObjectStep) else ""
+    return f"{step.application}{place}: not yet: {why}"
+
+
+def describe_step(
+    run: Run, step: Step, progress: StepProgress, world: "ObservedFleet | None"
+) -> Iterator[str]:
+    """What a step does or waits for. Times are absolute."""
+    if isinstance(step, WaitReadyStep) and step.soak_s:
+        where = ", ".join(dict.fromkeys(cluster for cluster, _, _ in step.targets))
+        yield f"{step.application}: the new version must serve in {where} for {step.soak_s:g} s"
+    elif isinstance(step, WaitReadyStep):
+        wanted, share = sum(count for _, _, count in step.targets), step.share
+        enough = f" ({share} % are enough)" if share < 100 else ""
+        ready = f"{_ready_of(step, world)} of {wanted}" if world is not None else f"{wanted}"
+        yield f"{step.application}: waits for replicas, {ready} ready{enough}"
+    elif isinstance(step, ProveGoneStep):
+        yield f"waits until {step.workload} is gone from {step.cluster}"
+    elif isinstance(step, WaitStep):
+        until = wait_began(run, step) + timedelta(seconds=step.seconds)
+        yield f"{step.application}: waits until {until:%H:%M:%S} UTC: {step.reason}"
+    elif progress.not_before is not None:
+        target = f"zone {step.zone}" if isinstance(step, ChangeRecordsStep) else step.cluster
+        note = progress.note.removeprefix(f"{target}: ") or progress.result
+        yield f"{target}: {note}; tries again at {progress.not_before:%H:%M:%S} UTC"
+    elif isinstance(step, ScaleStep):
+        yield f"changes replicas in {step.cluster}"
+    elif isinstance(step, ObjectStep):
+        yield f"changes objects in {step.cluster}"
+    elif progress.state is StepState.EFFECTED:
+        count = len(world.servers.get(step.zone, ())) if world is not None else 0
+        yield f"reads zone {step.zone} back from {f'{count} servers' if count else 'every server'}"
+    else:
+        yield f"changes zone {step.zone}"
+
+
+def _ready_of(step: WaitReadyStep, world: "ObservedFleet") -> int:
+    """How many of the replicas that a step waits for were ready in the last inventory."""
+    ready = 0
+    for cluster, ref, count in step.targets:
+        seen = world.inventories.get(cluster)
+        state = seen.workload(ref) if seen is not None else None
+        ready += min(state.ready, count) if state is not None else 0
+    return ready

@@ -1,0 +1,46 @@
+"""The kinds of store, and which of them a state directory holds.
+
+`failover status` has 0.3 s: nothing heavy is imported here.
+"""
+
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from failover.store.schema import FILE_NAME
+from failover.store.sqlite_reader import SQLiteReader
+
+if TYPE_CHECKING:
+    from failover.model.ports import Clock, Store, StoreReader
+
+
+class Backend(NamedTuple):
+    """One kind of store. `marker`: the file that every state directory of this kind has."""
+
+    marker: str
+    open_reader: "Callable[[Path], StoreReader]"
+    open_store: "Callable[[Path, Clock], Awaitable[Store]]"
+
+
+async def _open_sqlite(directory: Path, clock: "Clock") -> "Store":
+    from failover.store.sqlite import SQLiteStore
+
+    return await SQLiteStore.open(directory, clock)
+
+
+SQLITE = Backend(FILE_NAME, SQLiteReader, _open_sqlite)
+BACKENDS = (SQLITE,)
+
+
+def backend_of(directory: Path) -> Backend | None:
+    """None if no controller has run with this state directory."""
+    return next((one for one in BACKENDS if (directory / one.marker).exists()), None)
+
+
+async def open_store(directory: Path, clock: "Clock") -> "Store":
+    """Open the directory's store for writing. A new directory gets SQLite. Raises StoreError."""
+    try:
+        backend = backend_of(directory) or SQLITE
+    except OSError:  # the store says in a sentence why the directory cannot be used
+        backend = SQLITE
+    return await backend.open_store(directory, clock)
