@@ -460,7 +460,7 @@ class Controller:
             people=context.people,
             vantages_seen=self.inbox.seen,
             history=context.history,
-            refusals=tuple(item for found in context.refusals.values() for item in found),
+            refusals=context.refusals,
             recommendations=self.decider.recommendations.values(),
             jobs=self.jobs(),
             leader={

@@ -226,6 +226,28 @@ def test_the_command_names_the_rules_that_would_refuse_a_person_too() -> None:
     ]
 
 
+def test_each_of_two_outages_is_told_with_its_own_rule() -> None:
+    status = refuse(lose(lose(healthy_fleet(), "north"), "south"))
+    (rate,) = status["refusals"]
+    status["refusals"] = [
+        rate | {"about": "south", "code": "regions-at-once"},
+        rate | {"about": "north/shop"},
+        rate | {"about": "zone/lab-test", "code": "journal"},
+    ]
+    assert "Region north: Automation must not move it: rule `rate`." in screen(status, columns=200)[0]
+    north, south, zone = tasks(status)
+    assert north.commands == ("failover evacuate region/north",)
+    assert south.commands == ("failover evacuate region/south --override regions-at-once",)
+    assert "rule `journal`" in zone.sentence
+
+
+def test_a_journal_that_cannot_be_written_is_told_before_a_slow_cluster() -> None:
+    status = healthy_fleet()
+    status["clusters"][0]["verdict"] = "DEGRADED"
+    status["leader"]["trouble"] = "disk I/O error"
+    assert screen(status)[0].startswith("WARNING: the journal cannot be written")
+
+
 def test_a_cluster_with_too_few_replicas_for_its_clients_is_named_after_a_loss() -> None:
     status = healthy_fleet()
     north, south, west = next(item for item in status["applications"] if item["name"] == "shop")["clusters"]

@@ -102,6 +102,8 @@ def test_a_third_of_five_regions_waits_for_a_person() -> None:
             "`failover evacuate region/west --override regions-at-once` replaces"
             in refusals["regions-at-once"]
         )
+        about = {item["code"]: item["about"] for item in fleet.controller.status()["refusals"]}
+        assert about["regions-at-once"] == "west"
         await fleet.stop()
 
     run_virtual(story())

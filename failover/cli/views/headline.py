@@ -5,7 +5,7 @@ from typing import Any
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.ages import age, is_current
 from failover.cli.views.blind_spots import warnings_of
-from failover.cli.views.outages import OPEN, Outage, names_wait, outages
+from failover.cli.views.outages import OPEN, Outage, names_wait, outages, refusals_of
 
 Row = dict[str, Any]
 WARNINGS = {
@@ -115,8 +115,8 @@ def what_is_done(status: Row, outage: Outage) -> str:
         return "Automation only recommends a move; you start it."
     if names_wait(status, outage):
         return "Its DNS names change as soon as their zone can be read."
-    if status["refusals"]:
-        refusal = status["refusals"][0]
+    if refusals := refusals_of(status, outage):
+        refusal = refusals[0]
         return f"Automation must not move {refusal['application'] or 'it'}: rule `{refusal['code']}`."
     if run is not None:
         return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
@@ -140,7 +140,7 @@ def _progress(run: Row) -> str:
 
 
 def _warnings(status: Row) -> list[str]:
-    """Problems that are no outage."""
+    """Problems that are no outage, the worst first."""
     failing = [item["subject"] for item in status["alerts"] if item["code"] == "intermittent"]
     found = [f"{name} fails again and again" for name in failing]
     found += [
@@ -153,7 +153,7 @@ def _warnings(status: Row) -> list[str]:
     found += [f"DNS zone {zone['name']} cannot be read" for zone in status["zones"] if zone["error"]]
     found += warnings_of(status)
     if status["leader"].get("trouble"):
-        found.append("the journal cannot be written, so automation does nothing")
+        found.insert(0, "the journal cannot be written, so automation does nothing")
     elif status["leader"].get("disk"):
         found.append("the store's disk is full; the journal uses its reserve")
     if status["policy_problems"]:

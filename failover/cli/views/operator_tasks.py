@@ -8,7 +8,7 @@ from failover.cli import render
 from failover.cli.views.ages import age, inspected_at, is_current, seconds_of
 from failover.cli.views.blind_spots import blind_spots, tasks_of
 from failover.cli.views.headline import reachable
-from failover.cli.views.outages import OPEN, Outage, names_wait, outages
+from failover.cli.views.outages import OPEN, Outage, names_wait, outages, refusals_of
 from failover.cli.views.slow_clusters import badly_served
 from failover.cli.views.waiting import waiting_notes
 from failover.controller.decisions.by_hand import OVERRIDES
@@ -107,19 +107,17 @@ def _runs(status: Row) -> Iterator[Task]:
 
 def _outages(status: Row, active: list[Outage]) -> Iterator[Task]:
     """Outages that automation must not handle, each with the rule that forbids it."""
-    reasons = [
-        f"{item['application'] + ': ' if item['application'] else ''}{item['sentence']} (rule `{item['code']}`)"
-        for item in status["refusals"]
-        if not (item["code"] == "mode" and status["recommendations"])  # the recommendation says it
-    ]
     recommended = {item["domain"] for item in status["recommendations"]}
-    codes = {item["code"] for item in status["refusals"]}
-    named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
     held = status["pause"] or status["freeze"] or status["doubt"] or not is_current(status)
     waiting = [
         item for item in active if (item.confirmed or held) and not (item.run and item.run["state"] in OPEN)
     ]
+    told: list[Row] = []
     for outage in waiting:
+        refusals = refusals_of(status, outage)
+        told += refusals
+        reasons, codes = _reasons(status, refusals), {item["code"] for item in refusals}
+        named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
         if names_wait(status, outage) and not held:
             yield Task(
                 sentence=f"Clients of {', '.join(outage.published)} may still get the address of {outage.name}: a DNS zone cannot "
@@ -138,8 +136,17 @@ def _outages(status: Row, active: list[Outage]) -> Iterator[Task]:
                 f"{outage.run['sentence']}",
                 commands=(f"failover report {outage.run['id']}", f"failover evacuate {outage.domain}"),
             )
-    if reasons and not waiting and any(item["code"] != "zone-unreadable" for item in status["refusals"]):
+    others = [item for item in status["refusals"] if item not in told]
+    if (reasons := _reasons(status, others)) and any(item["code"] != "zone-unreadable" for item in others):
         yield Task(sentence=f"Automation did not act: {'; '.join(reasons)}")
+
+
+def _reasons(status: Row, refusals: list[Row]) -> list[str]:
+    return [
+        f"{item['application'] + ': ' if item['application'] else ''}{item['sentence']} (rule `{item['code']}`)"
+        for item in refusals
+        if not (item["code"] == "mode" and status["recommendations"])  # the recommendation says it
+    ]
 
 
 def _not_judged(status: Row) -> Iterator[Task]:

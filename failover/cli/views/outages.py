@@ -98,9 +98,19 @@ def _of_applications(status: Row, lost: set[str]) -> Iterator[Outage]:
                 )
 
 
+def refusals_of(status: Row, outage: Outage) -> list[Row]:
+    """The refusals that concern the outage's region. A status of an older version does not say which: then all do."""
+    regions = {item["region"] for item in status["clusters"] if item["name"] in outage.clusters}
+    return [
+        item
+        for item in status["refusals"]
+        if "about" not in item or item["about"].partition("/")[0] in regions
+    ]
+
+
 def names_wait(status: Row, outage: Outage) -> bool:
     """Whether nothing but an unreadable zone keeps its address in the DNS names."""
-    codes = {item["code"] for item in status["refusals"]}
+    codes = {item["code"] for item in refusals_of(status, outage)}
     return bool(outage.published) and codes == {"zone-unreadable"}
 
 

@@ -64,7 +64,7 @@ def build_status(
     people: People,
     vantages_seen: Mapping[VantageName, float],
     history: RunHistory,
-    refusals: Iterable[Refusal],
+    refusals: Mapping[str, Iterable[Refusal]],
     recommendations: Iterable[Plan],
     jobs: Iterable[Mapping[str, Any]],
     leader: Mapping[str, Any],
@@ -100,7 +100,7 @@ def build_status(
         "freeze": to_plain(judgement.freeze) if judgement.freeze else None,
         "warm_up": to_plain(judgement.warm_up) if judgement.warm_up else None,
         "alerts": to_plain(tuple(alerts)),
-        "refusals": to_plain(tuple(refusals)),
+        "refusals": _refusal_rows(refusals),
         "recommendations": [_recommendation(plan) for plan in recommendations],
         "clusters": [
             {
@@ -129,6 +129,11 @@ def build_status(
         "runs": [run_row(run, world, held) for run in runs[-RECENT_RUNS:]],
         "schedules": [dict(job) for job in jobs],
     }
+
+
+def _refusal_rows(refusals: Mapping[str, Iterable[Refusal]]) -> list[dict[str, Any]]:
+    """`about`: what automation wanted to act on: `REGION`, `REGION/NAMES` of applications or clusters, or `zone/ZONE`."""
+    return [to_plain(item) | {"about": about} for about, found in refusals.items() for item in found]
 
 
 def _cluster(
