@@ -28,9 +28,10 @@ class RunHistory:
     def __init__(self, runs: tuple[Run, ...], policy: Policy, before: "RunHistory | None" = None) -> None:
         """`before`: the history that this one replaces. Runs that have not changed since keep their summaries."""
         self.runs, self.policy = runs, policy
-        self._summarised: dict[RunId, tuple[Run, RunSummary]] = (
-            before._summarised if before is not None and before.policy is policy else {}
-        )
+        known = before._summarised if before is not None and before.policy is policy else {}
+        self._summarised: dict[RunId, tuple[Run, RunSummary]] = {
+            run.id: known[run.id] for run in runs if run.id in known and known[run.id][0] is run
+        }
 
     def is_about(self, runs: tuple[Run, ...], policy: Policy) -> bool:
         """Whether the answers hold for these runs and this policy."""
@@ -71,7 +72,7 @@ class RunHistory:
 
     def _summary_of(self, run: Run) -> RunSummary:
         known = self._summarised.get(run.id)
-        if known is None or known[0] is not run:
+        if known is None:
             known = self._summarised[run.id] = (run, summarise(run, self.policy.fleet))
         return known[1]
 
