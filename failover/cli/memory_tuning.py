@@ -34,6 +34,6 @@ def collect_garbage_rarely() -> None:
     """Look for garbage less often than Python does by default: a controller holds many objects for long.
 
     With the steps of a deploy of 100,000 objects in memory, each full search takes a second, in which nothing else runs. A
-    short command would spend a tenth of its time on searching the modules that it imports.
+    short command would spend a tenth of its time on garbage collection during its imports.
     """
     gc.set_threshold(50_000, 20, 50)

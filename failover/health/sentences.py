@@ -101,7 +101,7 @@ def _outcomes(view: SignalView) -> str:
     seen: list[str] = [
         vote.outcome for vote in view.votes if vote.outcome is not None and vote.vote is Vote.DOWN
     ]
-    return ", ".join(sorted(sorted(set(seen)), key=seen.count, reverse=True))
+    return ", ".join(sorted(set(seen), key=lambda name: (-seen.count(name), name)))
 
 
 def duration(seconds: float) -> str:

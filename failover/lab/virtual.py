@@ -23,7 +23,7 @@ class Deadlock(RuntimeError):
 
 
 RESOLUTION_S = 1e-9
-"""Timers that lie closer together fire in the same turn."""
+"""Timers that lie closer together than this fire in the same turn."""
 PURGE_ABOVE = 100
 """With more timers than this, the cancelled ones are dropped once they are the majority. Another number changes the order of
 timers of the same moment, and so the log of every seed.
@@ -123,7 +123,7 @@ class VirtualClock:
 
     @cached_property
     def _loop(self) -> asyncio.AbstractEventLoop:
-        """Asked for once: each question costs a system call."""
+        """Cached, because `get_running_loop` makes a system call."""
         return asyncio.get_running_loop()
 
     def now(self) -> Now:

@@ -203,7 +203,7 @@ def _texts() -> tuple[str, ...]:
 
 
 def written(names: Iterable[str]) -> set[str]:
-    """Those of these names that stand in the sources as strings: an event, or a variable, that is not gone."""
+    """Those of these names that stand in the sources as strings: a variable that is not gone."""
     return {name for name in names if any(f'"{name}"' in text for text in _texts())}
 
 

@@ -9,7 +9,7 @@ from tests.promises import offers
 FORMATS = sorted(path.parent for path in Path(__file__).parent.glob("*/offers"))
 LISTS = [(folder, name) for folder in FORMATS for name in offers.OFFERS]
 
-SAID_IN_SOURCES = ("events", "environment")
+SAID_IN_SOURCES = ("environment",)
 """Found by how the code looks when they are recorded; a name that stands anywhere in it is not gone."""
 
 

@@ -1,5 +1,6 @@
 """Every oracle catches the controller that breaks its invariant; an oracle that nothing breaks proves nothing."""
 
+import warnings
 from pathlib import Path
 
 import pytest
@@ -83,9 +84,7 @@ CAUGHT = (
     ("no-journal", "I16", 1),
     ("closes-early", "I21", 1),
     ("stays-halted", "I21", 21),
-    ("forgets-the-fence", "I22", 1),
     ("says-done", "I21", 1),
-    ("sends-after-the-lease", "I22", 1),
     ("leads-for-ever", "I22", 1),
     ("sends-twice", "I30", 1),
     ("pause-stops-people", "I23", 2),
@@ -129,6 +128,8 @@ CAUGHT_IN_STORIES = {
     "pays-a-stranger": ("I31", "16-rebuilt-under-its-name"),
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
+HALVES_OF_I22 = (("forgets-the-fence", "took epoch", 11), ("sends-after-the-lease", "lease had expired", 1))
+"""Mutant, the words in which the oracle must catch it, and the first seed."""
 PLAYED: dict[tuple[str, int], list[str]] = {(name, seed): [] for name, _, seed in CAUGHT}
 for _name, _invariant, _seed in CAUGHT:
     PLAYED[_name, _seed].append(_invariant)
@@ -147,6 +148,7 @@ def test_a_broken_controller_is_caught(name: str, seed: int) -> None:
         if invariant not in broken:
             catch = hunt(mutant, first=seed + 1, seeds=PATIENCE - 1, by=invariant)
             assert catch.seed is not None, f"{mutant.about}: {invariant} did not notice"
+            warnings.warn(f"{name}: write seed {catch.seed} for {invariant} into CAUGHT", stacklevel=1)
 
 
 @pytest.mark.parametrize("name", CAUGHT_IN_STORIES)
@@ -163,15 +165,16 @@ def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
     invariants = {f"I{number}" for number in range(1, 40)}
     assert {oracle.invariant for oracle in ORACLES} == invariants
     assert {invariant for _, invariant, _ in CAUGHT} == invariants | {"liveness"}
-    assert {name for name, _, _ in CAUGHT} | set(CAUGHT_IN_STORIES) == {mutant.name for mutant in MUTANTS}
+    caught = {name for name, _, _ in (*CAUGHT, *HALVES_OF_I22)} | set(CAUGHT_IN_STORIES)
+    assert caught == {mutant.name for mutant in MUTANTS}
 
 
 def test_both_halves_of_one_acting_epoch_bite() -> None:
     """An older epoch, and what comes after its lease, are two ways to break I22."""
     said = {}
-    halves = (("forgets-the-fence", "took epoch", 11), ("sends-after-the-lease", "lease had expired", 1))
-    for name, words, first in halves:
+    for name, words, first in HALVES_OF_I22:
         (mutant,) = (one for one in MUTANTS if one.name == name)
+        assert "I22" in mutant.caught_by
         for seed in range(first, first + PATIENCE):
             with mutant.alive():
                 found = play(seed, schedule_of(seed, only=mutant.faults)).violations

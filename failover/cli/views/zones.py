@@ -17,6 +17,7 @@ from failover.controller.state.quotas import quota_row
 from failover.dnszones import open_zones
 from failover.dnszones.readback.delegation import servers_of
 from failover.model.codec import to_plain
+from failover.model.dns_names import absolute_name
 from failover.model.errors import PolicyError, TargetError, UsageError
 from failover.model.ids import ZoneName
 from failover.model.journal import EffectRecorded
@@ -344,7 +345,7 @@ def show_history(policies: Path, state: Path, name: str, limit: int, output: ren
 
 
 def _bare_name(name: str) -> str:
-    return name.rstrip(".").lower()
+    return absolute_name(name).rstrip(".")
 
 
 def _refuse_unknown(policies: Path, name: str, journaled: set[str]) -> None:

@@ -182,6 +182,9 @@ def play(
     gc.disable()
     try:
         run_virtual(_play_world(result, shape, fault_phase_s, least_s, only, until))
+    except Exception as error:
+        error.add_note(f"while playing seed {seed}")
+        raise
     finally:
         if collecting:
             gc.enable()
