@@ -27,7 +27,7 @@ from failover.model.objects import FieldConflict
 from failover.model.text import one_line
 
 MESSAGE_MAX = 300
-CLEAR = frozenset({404, 409, 410, 429})
+UNAMBIGUOUS_STATUSES = frozenset({404, 409, 410, 429})
 """Statuses that mean the same whoever answers them."""
 _OWNER = re.compile(r'conflict with "([^"]*)"')
 
@@ -88,7 +88,7 @@ def error_of_response(
     reason, message, conflicts = _status(text)
     shown = message if len(message) <= MESSAGE_MAX else f"{message[: MESSAGE_MAX - 1]}…"
     sentence = f"{target}: {status} {reason or 'without a reason'}: {shown or 'no message'}"
-    if status == 403 or (write and status not in CLEAR):
+    if status == 403 or (write and status not in UNAMBIGUOUS_STATUSES):
         refusal = _refusal(target, sentence, refused_by(message), write=write)
         if refusal is not None:
             return refusal
@@ -148,7 +148,7 @@ def _field_conflicts(status: dict[str, Any]) -> tuple[FieldConflict, ...]:
 
 def _retry_after(headers: dict[str, str]) -> float | None:
     text = next((value for name, value in headers.items() if name.lower() == "retry-after"), "")
-    return float(text) if text.isdigit() else None
+    return float(text) if text.isdecimal() else None
 
 
 def _why(error: BaseException) -> str:

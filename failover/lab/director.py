@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from failover.execution.runs.fold import fold
@@ -269,10 +270,11 @@ class Director:
             stderr=subprocess.STDOUT,
             text=True,
         )
-        while process.poll() is None:
+        output = None
+        while output is None:
             self._read_status()
-            time.sleep(POLL_S)
-        output = process.stdout.read() if process.stdout else ""
+            with suppress(subprocess.TimeoutExpired):
+                output, _ = process.communicate(timeout=POLL_S)
         if process.returncode != 0:
             raise LabError(
                 f"failover {' '.join(argument)} ended with {process.returncode}:\n{output[-2000:]}"
