@@ -17,7 +17,7 @@ app = typer.Typer(
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
-audit_app = typer.Typer(help="Read the journal, and check that nobody changed it.", no_args_is_help=True)
+audit_app = typer.Typer(help="Read the journal, and check that it is unaltered.", no_args_is_help=True)
 lab_app = typer.Typer(help="Run simulated regions on this machine, and make them fail.", no_args_is_help=True)
 dns_app = typer.Typer(help="Look at DNS zones, and repair them.", no_args_is_help=True)
 app.add_typer(dns_app, name="dns", rich_help_panel=LOOK)

@@ -129,7 +129,7 @@ def kubeconfigs(place: Place) -> Path:
 
 
 def noted_in(kubeconfig: Path) -> dict[str, str]:
-    """What `join` has noted in a member's kubeconfig: the cluster's `uid`, and its owner's `context`. Empty where nobody can read it."""
+    """What `join` has noted in a member's kubeconfig: the cluster's `uid`, and its owner's `context`. Empty if the file is unreadable."""
     with suppress(OSError, yaml.YAMLError, KeyError, TypeError, ValueError, IndexError):
         return dict(yaml.safe_load(kubeconfig.read_text(encoding="utf-8"))[EXTENSIONS][0]["extension"])
     return {}
@@ -193,7 +193,7 @@ async def _join(place: Place, context: str, name: str, wanted: Joining, known: M
 def _needs_an_administrator(
     name: str, context: str, text: str, error: MissingRight, *, unknown: bool
 ) -> Stop:
-    """Write what an administrator has to apply, and say so. `unknown`: nobody here may read whether another fleet has the cluster."""
+    """Write what an administrator has to apply, and say so. `unknown`: the user may not read whether another fleet has the cluster."""
     ask = "  Ask first whether another fleet has this cluster: you may not read that.\n" if unknown else ""
     file = Path(f"failover-rights-{name}.yaml")
     _write(file, text)

@@ -16,5 +16,5 @@ def refusal_text(refusals: list[dict[str, Any]], command: str) -> str:
     if command:
         lines.append(f"  to carry it out all the same: {command}")
     elif firm:
-        lines.append(f"  nobody can override {', '.join(firm)}")
+        lines.append(f"  {', '.join(firm)} cannot be overridden")
     return "\n".join(lines)

@@ -232,7 +232,7 @@ async def update_status(controller: Controller) -> None:
     Verdicts stay as the last controller gave them: one probe from here makes none (I3).
     """
     context = controller.context
-    epoch = context.leadership.epoch  # of the run: whoever leads by the end of the look may be another
+    epoch = context.leadership.epoch  # of the run: the leader may change during the look
     if epoch is None or await context.ports.store.get(STATUS_KEY) is None:
         return
     context.judgement = await look_and_judge(context, controller.definitions)

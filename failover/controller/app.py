@@ -239,7 +239,7 @@ class Controller:
         await self.context.releases.load(self.ports.store, self.policy.applications)
 
     async def lead_once(self, *, take_over: bool = False, looked: bool = False) -> bool:
-        """Try to become the leader: one more than the highest epoch of the store and of every readable fence (section 6).
+        """Try to become the leader, with an epoch one above the highest in the store and in every readable fence.
 
         A fence above everything that the store knows means that somebody acted of whom it says nothing (I28), unless a
         person has `looked`.

@@ -143,7 +143,7 @@ class StatePersistence:
             self._context.in_trouble(error)
 
     async def keep_inventories(self) -> None:
-        """Save what was read of the clusters: whoever evacuates one later asks what ran there."""
+        """Save the inventories: a later evacuation needs to know what ran in the lost cluster."""
         try:
             await self._save_inventories(self._context.now())
         except (StoreError, Conflict) as error:

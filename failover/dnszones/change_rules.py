@@ -68,7 +68,7 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
 
 
 def _refuse_unsafe_weights(zone: Zone, after: RecordSet, what: str) -> None:
-    """Clients see weights that are all 0 as an equal split, the opposite of what they seem to say (facts/dns.md 2.1)."""
+    """Clients see weights that are all 0 as an equal split, the opposite of what they seem to say."""
     if not after.weights:
         return
     able = CAPABILITIES[zone.provider]

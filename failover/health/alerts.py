@@ -29,7 +29,7 @@ def raise_alerts(
     found = [*_automation(judgement), *_intermittent(judgement)]
     for verdict in judgement.verdicts:
         if verdict.kind is VerdictKind.UNKNOWN and not has_endpoint(policy.fleet, verdict.subject.cluster):
-            continue  # nobody probes it, so nothing is wrong
+            continue  # no vantage probes it, so nothing is wrong
         # Most clusters are healthy, and this runs at every tick.
         if verdict.kind is not VerdictKind.HEALTHY or verdict.hold_down_until is not None:
             found += _about(verdict, state, policy, now)

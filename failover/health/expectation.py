@@ -1,7 +1,7 @@
 """Computes how fast a timing profile confirms an outage and how often it is wrong, for `failover validate`. A closed form.
 
 `n` vantages lie outside a region, `q` is the quorum, `i` the interval, `t` the timeout; `judge` begins the confirm clock when
-`q` of them vote down and none votes up (DESIGN section 4). Counted from the start of the first probe that fails, a vantage
+`q` of them vote down and none votes up (docs/concepts.md, "Verdicts"). Counted from the start of the first probe that fails, a vantage
 
 * votes down after `g = (fall-1) i + t` (where probes are refused instead of lost: `(fall-1) i`);
 * ceases to vote up after `e = i + t` or `g`, whichever is less: its last success began one interval before, and an up vote
@@ -12,8 +12,9 @@ probes are refused.
 
 **Detection.** In a dead region the first probe that fails begins after a wait that is uniform over `i`. A vantage votes down by
 `z` with chance `a(z)`, and is past voting up with chance `b(z)`; the `fall-1` jittered steps between are taken as normal.
-The clock runs by `z` with chance `sum over k >= q of C(n,k) a^k (b-a)^(n-k)`, for D and for C alike (their phases are
-independent), and `DOWN` is confirmed `confirm` later: the product of both gives every quantile.
+The confirm clock has started by `z` with chance `sum over k >= q of C(n,k) a^k (b-a)^(n-k)`. This holds for the data-plane
+probe (D) and for the control-plane probe (C). Their phases are independent, so the product of the two chances gives every
+quantile. `DOWN` is confirmed `confirm` later.
 
 **False alarms.** The path from each outside vantage goes dark by itself, `L` times a year, for an exponential time of mean `u`;
 it is dark for the share `d = L u / (1 + L u)` of the time. With dissent any fresh success stops the verdict, so *all* `n` paths

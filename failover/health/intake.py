@@ -95,7 +95,7 @@ def adopt(state: HealthState, inputs: Inputs, now: Now) -> HealthState:
 
 
 def _still_hidden(state: HealthState, fresh: Layout) -> dict[ClusterName, frozenset[VantageName]]:
-    """The API servers that vantages cannot ask, without those that are asked otherwise from now on."""
+    """By cluster, the vantages that cannot probe its API server. Drops clusters whose control-plane probe has changed."""
     before = fresh.definitions if state.layout is None else state.layout.definitions
     same = {
         item.cluster

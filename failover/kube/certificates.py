@@ -72,7 +72,7 @@ def client_pair(certificate: bytes, key: bytes) -> tuple[str, str, Lifetime]:
         raise LocalFault("the client key is no PEM private key")
     if "ENCRYPTED" in found.group():
         raise LocalFault(
-            "the client key has a pass phrase, and nobody is there to type it: "
+            "the client key has a pass phrase, and failover cannot prompt for it: "
             "write a key without one (`openssl pkey -in KEY -out NEWKEY`)"
         )
     try:

@@ -207,7 +207,7 @@ class KubeCluster:
         return "" if late or not self.fenced or seen is None or seen.single_writer else uid
 
     async def _moved_by_status(self, change: ScaleChange) -> str:
-        """The version of a workload whose replicas nobody has written since it was read; "" if somebody has.
+        """The version of a workload if its replicas were not written since it was read; "" otherwise.
 
         Controllers write the status of a new workload several times a second.
         """

@@ -58,7 +58,7 @@ SYSTEM = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMES
 class Place:
     """Where a cluster is, as its nodes say; "" where they do not.
 
-    `nodes`: None where its owner may not read them. `fleet`: the one that it belongs to already, None where nobody may tell.
+    `nodes`: None where its owner may not read them. `fleet`: the one that it belongs to already, None if the owner may not read that.
     `rights`: names the rights that our account got last.
     """
 
@@ -186,7 +186,7 @@ class OwnedCluster:
             await self._apply(item)
 
     async def _apply(self, item: Mapping[str, Any]) -> None:
-        """Create or change an object, whoever wrote it before."""
+        """Create or change an object, even if another manager wrote it."""
         group, metadata = item["apiVersion"].rpartition("/")[0], item["metadata"]
         resource = await self._discovery.preferred(group, item["kind"])
         if resource is None:

@@ -106,7 +106,7 @@ class Launcher:
 
 
 def _serve() -> None:
-    """Answer requests until nobody asks any more, and leave no program behind."""
+    """Answer requests until the input ends, and leave no program behind."""
     children: dict[int, int | None] = {}
     try:
         for line in sys.stdin.buffer:
@@ -119,7 +119,7 @@ def _serve() -> None:
                 answer = _exit_code(children, request["poll"])
             os.write(1, json.dumps(answer).encode() + b"\n")
     except BrokenPipeError:
-        pass  # whoever asked was killed before it could read the answer
+        pass  # the caller was killed before it could read the answer
     finally:
         for pid, code in children.items():
             if code is None and _exit_code(children, pid) is None:
@@ -127,7 +127,7 @@ def _serve() -> None:
 
 
 def _exit_code(children: dict[int, int | None], pid: int) -> int | None:
-    """None while it runs. A process that has ended keeps its pid until it is asked for, so nobody signals another one."""
+    """None while it runs. A process that has ended keeps its pid until it is asked for, so no signal reaches another process."""
     if children[pid] is None:
         ended, status = os.waitpid(pid, os.WNOHANG)
         children[pid] = os.waitstatus_to_exitcode(status) if ended else None

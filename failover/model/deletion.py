@@ -42,7 +42,7 @@ class Deletion:
         return self.whole or row.uid in self.uids
 
     def orders(self, cluster: ClusterName, identity: str, row: OwnedObject) -> bool:
-        """Whether this object shall still go from this very cluster, although nobody repeats the order."""
+        """Whether the saved order covers this object, and the cluster has not been replaced since."""
         return self.covers(row) and self.owed.get(cluster, "") in ("", identity)
 
 

@@ -1,4 +1,4 @@
-"""Clusters that no client can reach yet: nobody can tell whether they serve."""
+"""Clusters that no client can reach yet: without an endpoint, their data plane cannot be probed."""
 
 from failover.model.ids import ClusterName
 from failover.model.policy import ClusterEntry, Fleet
@@ -15,5 +15,5 @@ def has_endpoint(fleet: Fleet, cluster: ClusterName) -> bool:
 
 
 def no_endpoint(cluster: ClusterName) -> str:
-    """What people are told about it."""
-    return f"{cluster} has no endpoint, so nobody can tell whether it serves: automation gives it nothing"
+    """The warning for a cluster without an endpoint."""
+    return f"{cluster} has no endpoint, so no probe can tell whether it serves: automation gives it nothing"

@@ -3,7 +3,7 @@
 from failover.model.records import FenceRecord
 
 UNREADABLE_OWNER = "unreadable"
-"""Owner of a fence record that is not one of ours or has been tampered with: nobody's changes may go past it."""
+"""Owner of a fence record that is not one of ours or has been tampered with: it blocks every change."""
 
 
 def fence_text(fence: FenceRecord | None) -> str:

@@ -159,7 +159,7 @@ class ObjectState:
 
     `digest`, `application`: what our annotation and label say, "" without one. `differs`: fields that an apply would change,
     by the server's own dry run; None: not asked. `refused`: why the server would refuse it, in its words. `replicas`: of a
-    workload. `owns_replicas`: nobody but our apply has set them, so the next apply must name them. `finalizers`: an object that
+    workload. `owns_replicas`: only our apply has set them, so the next apply must name them. `finalizers`: an object that
     is being deleted waits for these. `deletes_claims`: the volume claims of a StatefulSet go with it.
     """
 
@@ -197,7 +197,7 @@ class OwnedObject:
 class ClusterObjects:
     """What one look at a cluster's objects found, and the ledger of what is ours there.
 
-    `taken_mono`: None: nobody could look, and `states` is empty.
+    `taken_mono`: None if the cluster could not be read; then `states` is empty.
     """
 
     cluster: ClusterName
@@ -208,7 +208,7 @@ class ClusterObjects:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contents:
-    """What keeps a namespace or a definition: objects in it, and kinds that may not be listed, so that nobody knows about them."""
+    """What keeps a namespace or a definition: objects in it, and kinds that may not be listed and so may have objects."""
 
     objects: tuple[str, ...] = ()
     unlisted: tuple[str, ...] = ()
@@ -238,6 +238,6 @@ class Standing(StrEnum):
     REFUSED = "refused"
     """The server would refuse it."""
     UNKNOWN = "unknown"
-    """Nobody could look. By the ledger it got this version."""
+    """The cluster could not be read. By the ledger it got this version."""
     OWED = "owed"
-    """Nobody could look, and it has not got this version."""
+    """The cluster could not be read, and it has not got this version."""

@@ -27,7 +27,7 @@ class Refusal:
 
     @property
     def to_override(self) -> tuple[str, ...]:
-        """The rules that a person names to go ahead all the same; none where nobody can."""
+        """The rules that a person names to go ahead all the same; empty if the refusal cannot be overridden."""
         return (self.causes or (self.code,)) if self.overridable else ()
 
 

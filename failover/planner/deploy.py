@@ -204,7 +204,9 @@ def _part(
         owed = sum(row.standing is Standing.OWED for row in found)
         if owed and look.taken_mono is not None:
             lost = some(str(row.object) for row in found if row.standing is Standing.OWED)
-            notes.append(f"nobody here knows the contents of {lost} any more, so {cluster} keeps what it has")
+            notes.append(
+                f"the controller no longer has the contents of {lost}, so {cluster} keeps what it has"
+            )
         elif owed:
             notes.append(
                 f"{cluster} cannot be asked now: it is owed {counted(owed, 'object')}, and gets what it lacks once it is back and "
@@ -293,7 +295,7 @@ def _why(fleet: FleetView, row: ObjectRow, state: ObjectState | None) -> str:
 def _asked(fleet: FleetView, rule: str) -> bool:
     """Whether a person overrode this rule. It then refused something: only such objects ask."""
     if rule in fleet.request.overrides:
-        fleet.needed.add(rule)
+        fleet.overrides_used.add(rule)
         return True
     return False
 

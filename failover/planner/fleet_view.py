@@ -22,7 +22,7 @@ class FleetView:
     """Snapshot, policy and request of one plan, with indexes. Built by `view_fleet`, never changed.
 
     `creations`: objects that clusters lack and could get; their workloads are among `states`, with 0 replicas.
-    `needed`: rules that would have refused something and that a person overrode; filled while the plan is made.
+    `overrides_used`: rules that would have refused something and that a person overrode; filled while the plan is made.
     """
 
     snapshot: Snapshot
@@ -40,13 +40,13 @@ class FleetView:
     owners: dict[tuple[RecordType, str], tuple[ClusterName, ...]]
     published: dict[tuple[RecordType, ClusterName], tuple[str, ...]]
     creations: Creations = field(default_factory=Creations)
-    needed: set[str] = field(default_factory=set)
+    overrides_used: set[str] = field(default_factory=set)
 
     def overridden(self, refusal: Refusal) -> bool:
         """Whether a person overrode the refusal by name. Ask only for a refusal that would stand otherwise."""
         if not refusal.overridable or refusal.code not in self.request.overrides:
             return False
-        self.needed.add(refusal.code)
+        self.overrides_used.add(refusal.code)
         return True
 
     def kind(self, cluster: ClusterName) -> VerdictKind:
@@ -75,7 +75,7 @@ class FleetView:
         return verdict.serves or trusted or self.trusted_by_hand(cluster)
 
     def trusted_by_hand(self, cluster: ClusterName) -> bool:
-        """Nobody can tell whether a cluster without an endpoint serves: a person uses it all the same."""
+        """Whether a person's command may use this cluster although it has no endpoint to probe."""
         entry = self.entries.get(cluster)
         return (
             self.request.by_person
@@ -86,7 +86,10 @@ class FleetView:
 
     @property
     def unplanned(self) -> bool:
-        """Something was lost: harms are compared. A planned move waits until everything is right."""
+        """Whether the run answers or prepares for a loss.
+
+        Such a run picks the lesser harm. A planned move waits until all its conditions hold.
+        """
         kind = self.request.run_kind
         return kind.answers_loss or kind is RunKind.PREPARATION
 
@@ -112,7 +115,7 @@ class FleetView:
     def credited(self, cluster: ClusterName) -> bool:
         """Its ready replicas count: it serves, and its inventory is recent.
 
-        After a loss the last inventory counts as well: nobody can ask that API server, but clients are served there.
+        After a loss the last inventory counts as well: the API server does not answer, but clients are served there.
         """
         return (
             cluster not in self.sources and self.serves(cluster) and (self.unplanned or self.fresh(cluster))

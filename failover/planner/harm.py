@@ -15,8 +15,8 @@ PATIENCE_S = 90.0
 def ready_before_clients_move(application: Application, demand: int, failing: Fraction) -> Fraction:
     """Replicas that must be ready before the addresses of a dead cluster leave the names.
 
-    `failing`: the share of clients that reach a dead address now. They move once fewer replicas are missing than clients are
-    failing, and never later than at the floor. `hold` always waits for the floor.
+    `failing`: the share of clients that reach a dead address now. They move once the share of missing replicas is smaller
+    than that and `LEAST_READY` of the demand is ready, or once the floor is reached. `hold` always waits for the floor.
     """
     at_floor = Fraction(demand * application.floor, 100)
     if application.on_shortage is OnShortage.HOLD:

@@ -103,7 +103,7 @@ def _forward(fleet: FleetView, concerned: tuple[Application, ...]) -> list[Appli
 
 
 def free_room(fleet: FleetView, concerned: tuple[ApplicationName, ...]) -> FreeCapacity:
-    """Free capacity of every cluster, less the replicas that were asked for and have no node yet, whoever asked for them, and
+    """Free capacity of every cluster, less all replicas that have no node yet, ours or not, and
     less those that unfinished runs will ask for.
 
     Replicas that a run has planned and not yet ordered stay available to a plan for the same application: it replaces
@@ -311,7 +311,7 @@ def _assemble(
         refusals=refusals,
         hypothetical=bool(request.assume_down),
         overrides=tuple(sorted(set(request.overrides))),
-        overridden=tuple(sorted(fleet.needed)),
+        overridden=tuple(sorted(fleet.overrides_used)),
         failing_percent=request.failing_percent,
     )
 

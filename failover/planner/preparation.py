@@ -1,6 +1,6 @@
 """Plans what may begin before a loss is confirmed, and its return: replicas that are added elsewhere, and nothing else.
 
-A preparation is the part of the following evacuation that takes nothing away: it uses free room only, sheds nobody, starts
+A preparation is the part of the following evacuation that takes nothing away: it uses free room only, sheds nothing, starts
 no single writer and changes no name.
 """
 
@@ -77,7 +77,7 @@ def _with_needs_among(steps: Iterable[ScaleStep]) -> tuple[Step, ...]:
 
 
 def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[RunId, Plan]]) -> Plan:
-    """The plan that takes back what these preparations added and nobody has taken over. `snapshot.prepared` holds just that.
+    """The plan that takes back what these preparations added and no run has taken over. `snapshot.prepared` holds just that.
 
     An application waits, with a reason, while one of the clusters cannot be changed.
     """

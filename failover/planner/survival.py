@@ -4,7 +4,7 @@
 those of the snapshot, and a cluster that is unknown or no eligible target takes nothing.
 
 Only losses that automation can repair alone count as survived: an application with a lost single writer waits for a
-person, and on a loss that too few vantages would see nobody acts. A domain with a cluster without a recent inventory may
+person, and a loss that too few vantages would see starts no run. A domain with a cluster without a recent inventory may
 run more than is known, so its loss never counts as survived.
 """
 

@@ -194,14 +194,15 @@ class ClusterFacts(DomainFacts):
 
     endpoint: EndpointDocument = Field(
         EndpointDocument(),
-        description="How clients reach the cluster. Without an address nobody can tell whether it serves: it gets replicas "
+        description="How clients reach the cluster. Without an address no probe can tell whether it serves: it gets replicas "
         "from a person's `failover deploy`, and nothing from automation.",
     )
     access: Access = Field(description="How the controller reaches its API server.")
     fence: Literal["policy", "best-effort"] | None = Field(
         None,
         description="How the cluster refuses a controller that no longer leads. `policy`: by the admission policy of "
-        "`failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Applications in mode `auto` require it.",
+        "`failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Must be set, to either value, "
+        "if an application in mode `auto` is placed in the cluster.",
     )
     probe: ClusterProbe = Field(ClusterProbe(), description="How vantages check the cluster's data plane.")
     heartbeat_sha256: TokenDigests = Field(

@@ -37,7 +37,7 @@ from failover.policy.yaml_reader import read_text
 
 ONE_OF_A_KIND = ("Fleet", "Guards")
 PROBLEMS_MAX = 200
-"""Whoever sees that many begins with the first."""
+"""The most problems reported at once; a longer list would not help."""
 SENTENCE_MAX = 500
 
 

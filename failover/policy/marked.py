@@ -121,5 +121,5 @@ def dotted(path: Path_) -> str:
 
 
 def unread(source: Source) -> Marked:
-    """Stands for a document that could not be read: what it would have said, nobody knows."""
+    """Stands for a document that could not be read: all its fields are unknown."""
     return Marked(source=source, holes={()})

@@ -1,7 +1,7 @@
 """The Store port on SQLite: one connection for writing and one for reading, each in a thread of its own.
 
 Leadership is a row that every append checks inside its own transaction. No lock is held in between, so that a command
-can take over from a controller that is gone. Sources: DESIGN section 6; reliability facts 5.3.
+can take over from a controller that is gone.
 """
 
 import asyncio

@@ -96,13 +96,13 @@ class MetricsSink:
         )
         self._survives = Gauge(
             "failover_survives",
-            "1 where the loss would be survived whole, 0 where not; absent where nobody knows",
+            "1 where the loss would be survived whole, 0 where not; absent where the outcome is unknown",
             ["domain"],
             registry=self.registry,
         )
         self._unknown = Gauge(
             "failover_survives_unknown",
-            "1 where the domain holds a cluster that nobody has looked at lately, and nothing else breaks it",
+            "1 where the domain holds a cluster without a recent inventory, and nothing else breaks it",
             ["domain"],
             registry=self.registry,
         )
@@ -111,7 +111,7 @@ class MetricsSink:
         )
         self._unshown = LateGauge(
             "failover_promises_unshown",
-            "Promises of which nobody knows whether the loss of some domain would break them",
+            "Promises for which it is unknown whether the loss of some domain would break them",
             self.registry,
         )
         self._headroom = LateGauge(

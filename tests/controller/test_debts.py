@@ -80,7 +80,8 @@ def test_a_rebuilt_cluster_gets_nothing_by_itself() -> None:
         )
         await site.fleet.clock.sleep(60)
         assert (
-            "it is another cluster than at the deploy; `failover deploy site` brings them" in debts(site)[0]
+            "the cluster's identity has changed since the deploy; `failover deploy site` brings them"
+            in debts(site)[0]
         )
         assert site.holds("north-1") is None
         await site.fleet.stop()

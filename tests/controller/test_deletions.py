@@ -71,7 +71,7 @@ def test_a_cluster_that_is_away_loses_the_objects_once_it_is_back_and_stable() -
         assert gone(site, "south-1", "west-1")
         assert site.holds("north-1") is not None
         (sentence,) = owed(site)
-        assert sentence.startswith("north-1 still has 4 objects of site that shall go: it is DOWN")
+        assert sentence.startswith("north-1 still has 4 objects of site to remove: it is DOWN")
         await site.fleet.crash()
         site.fleet.boot()
         await site.fleet.clock.sleep(30)

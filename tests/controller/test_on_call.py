@@ -76,7 +76,7 @@ def test_the_dead_region_back_in_the_middle_of_a_persons_evacuation_ends_it_befo
     run_virtual(story())
 
 
-def test_who_evacuates_what_serves_by_name_is_not_stopped_by_that() -> None:
+def test_overriding_still_serving_evacuates_a_healthy_region() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
         answer = await said(fleet, "start", kind="evacuation", domain="north", overrides=["still-serving"])

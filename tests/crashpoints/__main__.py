@@ -24,9 +24,9 @@ from tests.crashpoints.warden import Warden
 from tests.crashpoints.world import CrashLab
 
 CYCLES_A_LAB = 20
-"""Then another one is begun: whoever starts reads all that was ever journaled."""
+"""Cycles before a fresh lab starts. A starting controller reads the whole journal, so an old lab gets slow."""
 TRIES = 3
-"""Cycles that a strike gets until one comes by its point. A world that differs is told at once."""
+"""The most cycles played to reach a strike's crash point. A differing outcome is reported without a retry."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -205,9 +205,9 @@ def first_of_each_kind(points: Iterable[str]) -> list[str]:
 def planned(
     points: Sequence[str], variants: Iterable[str], repeat: int, together: int = 1
 ) -> Iterator[Strike]:
-    """Every kind in every variant, then every other point, then the repeats: what is interrupted has seen much.
+    """Order the strikes so that an interrupted sweep covers much: one point of each kind, the other points, then repeats.
 
-    `together`: points of one cycle, far from each other. A frozen controller is frozen once.
+    `together`: how many points, spaced far apart, one cycle strikes. The `stop` variant always strikes one.
     """
     firsts = first_of_each_kind(points)
     alone = [(point,) for point in (*firsts, *(point for point in points if point not in firsts))]

@@ -36,7 +36,7 @@ LACKS = {
     "test_a_cname_where_an_address_shall_be_is_seen_and_never_passed_over": "a CNAME may stand beside an address there",
     "test_a_sound_zone_passes_the_check_and_is_unchanged_by_it": "it tells no quota, and four name servers that do not exist",
 }
-"""By test of the contract, what ministack lacks (facts/dns.md section 5)."""
+"""The feature that ministack lacks, by name of the contract test."""
 
 
 def run_ministack(folder: Path) -> Iterator[str]:

@@ -77,8 +77,8 @@ def test_every_part_is_a_message_that_fits_64_kib_signature_and_fence_included(
         assert len(message.to_wire()) <= MESSAGE_MAX
 
 
-def test_names_alone_are_no_measure() -> None:
-    """As many long names as were once said to fit do not."""
+def test_changes_are_split_by_message_size_as_well_as_by_name_count() -> None:
+    """`atomic_names` long names overflow one message; the same number of short names fit."""
     able = CAPABILITIES["rfc2136"]
     changes = tuple(changes_of(able.atomic_names, 63, RecordType.A, (1, 1)))
     message = build_update(zone("rfc2136"), whole(changes))
@@ -87,7 +87,7 @@ def test_names_alone_are_no_measure() -> None:
         message.to_wire()
     assert len(in_parts(changes, able, ROOT)) > 1
     short = tuple(changes_of(able.atomic_names, 12, RecordType.A, (1, 1)))
-    assert len(in_parts(short, able, ROOT)) == 1, "what fits is not torn apart"
+    assert len(in_parts(short, able, ROOT)) == 1, "changes that fit one message are not split"
 
 
 @pytest.mark.parametrize("provider", ["route53", "clouddns"])

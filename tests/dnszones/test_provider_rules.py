@@ -90,7 +90,9 @@ def test_the_profiles_region_tells_the_partition(tmp_path: Path, region: str, ur
     assert open_client(zone, lambda: None).meta.endpoint_url == url
 
 
-async def test_a_protected_record_set_is_told_before_and_refused_as_no_race(route53: Route53World) -> None:
+async def test_a_protected_record_set_fails_the_check_and_its_change_is_rejected(
+    route53: Route53World,
+) -> None:
     zone, who = route53.open(), Writer()
     fence = await create(zone, SHOP_EAST)
     await zone.read([SHOP_EAST], [SHOP])

@@ -37,7 +37,7 @@ def detection_times(outcome: Outcome, worlds: int) -> list[float]:
 def test_a_dead_region_is_down_and_confirmed_in_the_time_that_the_profile_promises(
     outcome: Outcome, figure: float
 ) -> None:
-    """DESIGN's walk through `fast`: five vantages, one dead with its region; p99, before transport and the tick."""
+    """The profile `fast`: five vantages, one dead with its region; p99, before transport and the tick."""
     times = detection_times(outcome, worlds=60)
     tick = 0.05
     assert percentile(times, 0.99) <= figure + tick + 1e-6

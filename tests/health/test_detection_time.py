@@ -1,6 +1,6 @@
 """How fast a true outage is confirmed, in plain code: phases and jitter drawn by seed, time counted by hand.
 
-DESIGN section 4, `fast`: three failures a second apart and two seconds of confirm, so within 5.2 s of the death where
+The profile `fast`: three failures a second apart and two seconds of confirm, so within 5.2 s of the death where
 connections are refused, and a timeout later (6.2 s) where nothing answers; a judgement falls once a tick.
 """
 

@@ -16,7 +16,7 @@ from .world import BALANCED, FAST, FIVE, THREE, fleet_policy
 
 
 def test_three_vantages_with_dissent_give_the_figures_that_are_played() -> None:
-    """Per 1,000 region-years. DESIGN's 0.002 and 0.08 were of votes that stay up on a mere fresh sample."""
+    """False evacuations per 1,000 region-years."""
     assert false_evacuations(BALANCED, outside=3, quorum=2) == pytest.approx(0.0028, rel=0.02)
     assert false_evacuations(FAST, outside=3, quorum=2) == pytest.approx(0.088, rel=0.02)
 

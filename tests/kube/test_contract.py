@@ -139,7 +139,7 @@ async def test_a_volume_that_one_node_may_write_makes_a_single_writer(place: Pla
                 break
             except Conflict:  # the rollout still writes the object's status
                 continue
-    assert after.single_writer, "the answer to a change takes nothing back"
+    assert after.single_writer, "the state returned by a scale keeps `single_writer`"
 
 
 async def test_a_stale_resource_version_is_a_conflict_and_changes_nothing(place: Place) -> None:

@@ -128,7 +128,7 @@ def test_a_cordon_says_what_is_lost_by_it() -> None:
     assert lost_by(world, "off", "off") == (), "it is cordoned already"
 
 
-def test_the_last_witness_is_called_so() -> None:
+def test_cordoning_the_last_outside_vantage_warns_that_none_would_vote() -> None:
     (told,) = lost_by(fleet_of("far"), "far")
     assert "could not be seen: no vantage outside would vote, and 1 must" in told
 

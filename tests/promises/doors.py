@@ -154,7 +154,7 @@ async def started_with(release: Path, documents: dict[str, str]) -> None:
 
 @asynccontextmanager
 async def listening(release: Path, state: Path, policies: Path) -> AsyncIterator[dict[str, int]]:
-    """The same in real time, with both of the controller's listeners on ports of their own, without TLS."""
+    """Run a controller on a release's saved state, in real time. Yields the ports of its two listeners, which use no TLS."""
     fleet = await reopened(release, state, policies)
     runners, ports = [], {}
     try:

@@ -172,7 +172,8 @@ def get(
     owed: Annotated[
         bool,
         typer.Option(
-            "--owed", help="Show what clusters lack or still have because nobody could ask them; asks none."
+            "--owed",
+            help="Show the deploys and deletions that unreachable clusters missed. Contacts no cluster.",
         ),
     ] = False,
     state: State = None,

@@ -85,7 +85,7 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
 
 
 def _members(place: Place) -> frozenset[str] | None:
-    """The clusters of the policies as they are now: the status may be older. None where nobody can read them."""
+    """The clusters of the policies as they are now: the status may be older. None if the policies cannot be loaded."""
     try:
         return frozenset(str(entry.name) for entry in load(place.policies).policy.fleet.clusters)
     except PolicyError:

@@ -193,7 +193,7 @@ def _unknown_for_s(status: Row, cluster: Row) -> float:
 
 
 def _degraded(status: Row) -> Iterator[Task]:
-    """Clients that others would serve better. Automation moves nobody away from a cluster that serves."""
+    """Clients that others would serve better. Automation moves no clients away from a cluster that serves."""
     for cluster, applications, all_there in badly_served(status):
         only = "" if all_there else "".join(f" --application {name}" for name in applications)
         yield Task(

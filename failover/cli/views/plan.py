@@ -223,7 +223,7 @@ def plan_only(
     assume_down: list[str],
     moves: int = 0,
 ) -> dict[str, Any]:
-    """A plan that is shown and no more: it takes no lease and overrules nobody."""
+    """A plan that is only shown: it takes no lease and overrules no controller."""
     request: dict[str, Any] = {
         "verb": "plan",
         "kind": kind,

@@ -421,7 +421,7 @@ class AutomationLoop:
 
 
 def _just_begun(application: ApplicationName, run: Run | None, run_id: RunId) -> Refusal:
-    """Tells whoever comes second that another run has won."""
+    """The refusal of a run that lost the race for an application."""
     what = f" ({run.plan.title}, by {run.actor})" if run is not None else ""
     sentence = (
         f"run {run_id}{what} has just begun for {application}; `failover status -w` follows it, "

@@ -1,4 +1,4 @@
-"""What a deploy plans with: the objects as the manifests want them now, and as they stand in the clusters."""
+"""Collects the input of a deploy plan (wanted and live objects), and saves the deployed version."""
 
 import asyncio
 from collections.abc import Iterator
@@ -19,13 +19,13 @@ from failover.model.snapshot import Snapshot
 
 Objects = tuple[ClusterObjects, ...]
 SEEN_S = 15.0
-"""So long a look is good for starting what it showed, once."""
+"""How long the objects read for a shown plan may be reused, once, to start that plan."""
 
 
 def with_manifests(
     context: Context, asked: tuple[ApplicationName, ...], *, by_person: bool, previous: bool = False
 ) -> tuple[ApplicationName, ...]:
-    """The applications that a deploy is about: those that were named, or all that have manifests. Raises UsageError.
+    """The applications that a deploy covers: the named ones, or all that have manifests. Raises UsageError.
 
     The calendar restores what people have deployed, so it needs no manifests.
     """
@@ -69,16 +69,19 @@ def earlier_version(context: Context, application: ApplicationName) -> Release:
 
 @dataclass(slots=True)
 class DeployLooks:
-    """Looks at the objects of deploys. A look at a thousand objects is a thousand requests: who starts what they have seen just now
-    need not wait for another one. Each change names the version of the object that was seen, so what has moved since is refused.
+    """Reads the live objects for a deploy, and caches the latest reading.
+
+    Each object costs a request, so starting a plan that was just shown reuses its reading. This is safe: each change carries
+    the object's version, and is refused if the object has changed since.
     """
 
     context: Context
     _latest: tuple[tuple[Release, ...], float, Objects] | None = None
 
     async def look(self, wanted: PlanRequest, *, seen: bool, keep: bool = False) -> Objects:
-        """The objects as they stand now; nothing for other kinds of runs. `seen`: a person has just seen the plan. `keep`: somebody
-        may start it next.
+        """The live objects of a deploy; empty for other kinds of run.
+
+        `seen`: a person has just seen the plan, so the cached reading may be used. `keep`: cache this reading.
         """
         if wanted.run_kind is not RunKind.DEPLOY:
             return ()
@@ -94,7 +97,7 @@ class DeployLooks:
         return found
 
     def _forget(self, at: float) -> None:
-        """Drop a look that is too old to be used. It may fill much memory."""
+        """Drop the cached reading once it expires: it can be large."""
         if self._latest is not None and self._latest[1] == at:
             self._latest = None
 
@@ -110,7 +113,7 @@ def as_wanted(snapshot: Snapshot, context: Context, wanted: PlanRequest, objects
 
 
 def with_last_deploy(plan: Plan, context: Context, actor: str) -> Plan:
-    """The plan of a deploy, which says who deployed last, and whose deploys it would take back."""
+    """Add notes to a deploy plan: who deployed last, and whose deploys it would undo."""
     if plan.run_kind is not RunKind.DEPLOY or is_automatic(actor):
         return plan
     parts = (
@@ -138,13 +141,13 @@ def _last_deploy(context: Context, application: ApplicationName, version: str, a
 
 
 def to_remember(context: Context, plan: Plan) -> bool:
-    """Whether a deploy has something to remember, though it may change nothing now: another version, or a cluster that cannot be
-    asked and gets it later.
+    """Whether a deploy must be saved even if it changes nothing now: it brings another version, cancels a deletion order, or
+    misses an unreachable cluster.
     """
     known, ordered = context.releases.deployed, context.releases.deletions.ordered
     return plan.run_kind is RunKind.DEPLOY and any(
         part.application not in known
-        or part.application in ordered  # a deploy takes it back
+        or part.application in ordered  # a deploy cancels the deletion order
         or known[part.application].release.version != part.release
         or any(
             row.standing is Standing.OWED and row.cluster not in known[part.application].owed
@@ -163,7 +166,7 @@ def _version(context: Context, application: ApplicationName, version: str) -> Re
 
 
 async def remember(context: Context, plan: Plan, actor: str) -> None:
-    """Save what a deploy brings, before its first change. Incidents create this version from now on."""
+    """Save the release before the deploy's first change. Runs that answer an outage create this version from now on."""
     if plan.run_kind is not RunKind.DEPLOY or is_automatic(actor):
         return
     for part in plan.applications:

@@ -1,4 +1,4 @@
-"""Whether a cluster may leave the fleet: not while names send clients there, nor while something runs only there."""
+"""Whether a cluster may leave the fleet: not while DNS names send clients there, nor while a workload runs only there."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -15,8 +15,10 @@ from failover.planner.records.record_changes import clusters_behind
 
 
 def leave(context: Context, request: dict[str, Any]) -> dict[str, Any]:
-    """`needed`: why it has to stay for now. `left`: what stays behind in it. `gone`: it never comes back, so nothing runs there.
-    `cascade`: what failover created there is deleted first.
+    """Check whether a cluster may leave. Raises UsageError for an unknown cluster.
+
+    Request: `gone` says that the cluster never comes back, so its workloads do not count; `cascade`, that failover's objects
+    there are deleted first. Answer: `needed` lists the reasons why it must stay; `left`, the objects that remain in it.
     """
     cluster = ClusterName(str(request.get("cluster", "")))
     known = [entry.name for entry in context.policy.fleet.clusters]
@@ -36,7 +38,7 @@ def _published(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
     for application in fleet.policy.applications:
         for name in application.dns:
             if name.zone not in fleet.zones:
-                yield f"zone {name.zone} cannot be read, so nobody knows whether {absolute_name(name.name)} sends clients there"
+                yield f"zone {name.zone} cannot be read, so {absolute_name(name.name)} may still send clients there"
                 continue
             if cluster in clusters_behind(fleet, name):
                 yield f"{absolute_name(name.name)} {name.record_type} sends clients there: `failover drain {cluster}` moves them away"
@@ -55,7 +57,7 @@ def _runs_only_there(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
 
 
 def _left(context: Context, cluster: ClusterName) -> Iterator[str]:
-    """Objects of ours that stay in the cluster."""
+    """One sentence for each application whose objects stay in the cluster."""
     rows = context.ledger.rows(cluster)
     for name in sorted({row.application for row in rows}):
         count = sum(row.application == name for row in rows)

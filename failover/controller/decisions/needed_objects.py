@@ -1,4 +1,4 @@
-"""Which objects of an application others need, so that nobody deletes the ground under them."""
+"""Finds objects that other applications depend on, so that a removal can refuse to delete them."""
 
 from collections.abc import Iterable, Iterator
 
@@ -12,7 +12,7 @@ from failover.model.snapshot import Needed
 def needed_by_others(
     context: Context, going: Iterable[ApplicationName], objects: Iterable[ClusterObjects]
 ) -> tuple[Needed, ...]:
-    """Those of `objects` that another application needs in the same cluster, by what was deployed last."""
+    """Those of `objects` that another application needs in the same cluster, according to its last deploy."""
     going = set(going)
     found = []
     for release in context.releases.in_force():
@@ -30,7 +30,7 @@ def needed_by_others(
 
 
 def _needs(context: Context, release: Release) -> Iterator[tuple[ObjectRef, ObjectRef]]:
-    """Each object that one of the release needs, and that one. Clusters without an override share one tuple."""
+    """Pairs of (needed object, object of the release that needs it). Clusters without an override share one tuple."""
     seen = set()
     for items in {id(items): items for items in release.clusters.values()}.values():
         for item in items:

@@ -1,5 +1,6 @@
-"""Gives clusters what they are owed, and removes there what should have gone. A person has ordered it, so no `mode` stops it, and a
-pause does.
+"""Plans the creations and deletions that clusters missed while they were unreachable.
+
+A person ordered them, so they run in every `mode`. A pause stops them.
 """
 
 from collections.abc import Mapping
@@ -23,7 +24,7 @@ RETRY_FIRST_S, RETRY_MAX_S = 30.0, 3600.0
 
 @dataclass(slots=True)
 class DebtPayer:
-    """Finds debts that may be paid now. `_tried`: how often each was, and when last (monotonic seconds)."""
+    """Finds debts that may be paid now. `_tried`: each debt's number of attempts, and the time of the last (monotonic seconds)."""
 
     context: Context
     _tried: dict[tuple[ApplicationName, ClusterName], tuple[int, float]] = field(default_factory=dict)
@@ -37,20 +38,20 @@ class DebtPayer:
         if not found:
             return ()
         busy = {name for name, _ in context.busy()}
-        ready = [debt for debt in found if debt.application not in busy and self._rested(debt)]
+        ready = [debt for debt in found if debt.application not in busy and self._backoff_elapsed(debt)]
         return tuple(
             debt
             for debt in ready
             if debt.application == ready[0].application and bool(debt.obsolete) == bool(ready[0].obsolete)
         )
 
-    def _rested(self, debt: Debt) -> bool:
+    def _backoff_elapsed(self, debt: Debt) -> bool:
         times, last = self._tried.get((debt.application, debt.cluster), (0, float("-inf")))
         pause_s = RETRY_FIRST_S * float(2 ** max(0, times - 1))
         return self.context.now().mono - last >= min(pause_s, RETRY_MAX_S)
 
     async def plan(self, owed: tuple[Debt, ...]) -> tuple[Plan, str] | None:
-        """What creates the missing objects, and the reason; None if nothing can be created or a guard refuses."""
+        """The plan that pays these debts, and its reason; None if the plan is empty or a guard refuses."""
         context, now = self.context, self.context.now().mono
         for debt in owed:
             key = (debt.application, debt.cluster)
@@ -76,7 +77,7 @@ class DebtPayer:
         return plan, f"{clusters} could not be asked when {deployed.by} deployed version {release.version}"
 
     async def _removal(self, owed: tuple[Debt, ...]) -> tuple[Plan, str] | None:
-        """What removes the objects that a person has ordered to go."""
+        """The plan that completes a person's deletion order, and its reason."""
         context = self.context
         deletion = context.releases.deletions.ordered[owed[0].application]
         objects = await look_at_rows(context, {debt.cluster: debt.obsolete for debt in owed})
@@ -97,7 +98,7 @@ class DebtPayer:
 
 
 def _lacking(release: Release, owed: tuple[Debt, ...]) -> Mapping[ClusterName, tuple[WantedObject, ...]]:
-    """What each cluster lacks of the release, and the namespaces for it."""
+    """The objects of the release that each cluster lacks, plus the release's namespaces."""
     found = {}
     for debt in owed:
         refs = {item.ref for item in debt.lacking}

@@ -52,7 +52,7 @@ class Preparer:
     _tried: dict[RegionName, tuple[Suspicion, float]] = field(default_factory=dict)
     _falling: dict[RegionName, float] = field(default_factory=dict)
     _failing_at: dict[ClusterName, float] = field(default_factory=dict)
-    """When each cluster was last seen failing. After a start, that is now: nobody knows what was before."""
+    """When each cluster was last seen failing. After a start, that is now: earlier failures are unknown."""
     _returning_at: float = float("-inf")
 
     def look(self, judgement: Judgement) -> None:

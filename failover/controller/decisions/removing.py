@@ -1,4 +1,4 @@
-"""What a person's `delete` and `prune` are about: the objects that shall go, as they stand in the clusters now."""
+"""Selects the objects that `delete` and `prune` remove, reads their state, and saves the deletion order."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -20,10 +20,10 @@ Rows = Mapping[ClusterName, tuple[OwnedObject, ...]]
 def removable(
     context: Context, kind: RunKind, asked: tuple[str, ...], leaving: tuple[ClusterName, ...] = ()
 ) -> tuple[ApplicationName, ...]:
-    """The applications that a removal is about. Raises UsageError.
+    """The applications that a removal covers. Raises UsageError.
 
-    `delete` takes those that were named, also one whose policy is gone: only the ledger knows it then. `prune` compares with the
-    manifests, so it needs them, unless everything goes from clusters that are `leaving` the fleet.
+    `delete` takes the named applications, even one that has no policy and is only in the ledger. `prune` compares with the
+    manifests, so it needs them, unless it empties clusters that are `leaving` the fleet.
     """
     if leaving:
         return tuple(sorted({row.application for name in leaving for row in context.ledger.rows(name)}))
@@ -45,13 +45,14 @@ def removable(
 
 
 def _check_deployed(context: Context, name: ApplicationName) -> None:
-    """What incidents create is the version deployed last: what a newer folder lacks would come back. Raises UsageError."""
+    """Raise UsageError unless the current manifests are deployed.
+
+    An evacuation creates the version deployed last, so it would bring back objects pruned against newer manifests.
+    """
     wanted, deployed = context.releases.wanted.get(name), context.releases.deployed.get(name)
     if wanted is None:
-        sentence = (
-            f"the manifests of {name} cannot be read, so nobody knows what is too much (`failover validate`)"
-        )
-        raise UsageError(f"{sentence}; `failover delete {name}` deletes all of it")
+        sentence = f"the manifests of {name} cannot be read, so failover cannot tell which objects to prune (`failover validate`)"
+        raise UsageError(f"{sentence}; `failover delete {name}` deletes the whole application")
     if deployed is None or deployed.release.version != wanted.version:
         raise UsageError(
             f"the manifests of {name} have changed since its last deploy: `failover deploy {name}` first"
@@ -59,7 +60,7 @@ def _check_deployed(context: Context, name: ApplicationName) -> None:
 
 
 def rows_to_remove(context: Context, wanted: PlanRequest) -> Rows:
-    """The objects that shall go, by cluster."""
+    """The ledger rows of the objects to remove, by cluster."""
     found = {}
     for cluster in wanted.sources or sorted(context.ledger.owned):
         rows = [row for row in context.ledger.rows(cluster) if row.application in wanted.applications]
@@ -78,7 +79,7 @@ def _is_extra(context: Context, cluster: ClusterName, row: OwnedObject) -> bool:
 
 
 async def look_at_rows(context: Context, rows: Rows) -> Objects:
-    """What stands there of these objects. A cluster that does not answer has `taken_mono` None, and delays no other."""
+    """Read the state of these objects. A cluster that does not answer has `taken_mono` None, and delays no other."""
     return tuple(await asyncio.gather(*(_look(context, cluster, owned) for cluster, owned in rows.items())))
 
 
@@ -98,7 +99,7 @@ async def _look(context: Context, cluster: ClusterName, owned: tuple[OwnedObject
 
 
 def is_news(context: Context, plan: Plan) -> bool:
-    """Whether the order has something to remember, though it may change nothing now."""
+    """Whether the deletion order must be saved, even if the plan changes nothing now."""
     deletions = context.releases.deletions
     return any(
         part.left_out is None
@@ -111,7 +112,10 @@ def is_news(context: Context, plan: Plan) -> bool:
 
 
 async def order(context: Context, plan: Plan, actor: str) -> Callable[[], Awaitable[None]]:
-    """Save a person's word before the first object goes: what nobody can ask now, goes later. Returns what takes it back."""
+    """Save a person's deletion order before the first removal, so that unreachable clusters can catch up later.
+
+    Returns a function that restores the previous orders.
+    """
     deletions, store, epoch = context.releases.deletions, context.ports.store, context.leadership.epoch
     before = dict(deletions.ordered)
     saved = []
@@ -141,7 +145,7 @@ async def order(context: Context, plan: Plan, actor: str) -> Callable[[], Awaita
 
 
 def _uids(context: Context, rows: Iterable[ObjectRow]) -> tuple[str, ...]:
-    """Of these objects, by the ledger."""
+    """The UIDs of these objects, from the ledger."""
     owned = context.ledger.owned
     return tuple(
         sorted(owned[row.cluster][row.object].uid for row in rows if row.object in owned.get(row.cluster, {}))

@@ -99,7 +99,7 @@ def request_of(plan: Plan) -> PlanRequest:
 async def taking_over(
     context: Context, plan: Plan, taken: Collection[Run], request: dict[str, Any], poke: Callable[[], None]
 ) -> AsyncIterator[None]:
-    """Stop these runs for a person's command. Until it has opened its own, nobody else opens one for these applications.
+    """Stop these runs for a person's command. Until it has opened its own, no other run opens for these applications.
 
     `poke`: starts to drive runs that were halted or waited. Raises Refused if another run is just beginning.
     """

@@ -67,7 +67,7 @@ class ObjectSteps(ObjectRounds):
         for step in steps:
             state, intent = states.get(step.object), run.steps[step.id].intent
             if state is None:
-                sentence = f"nobody here knows the contents of {step.object} any more; `failover deploy` brings them again"
+                sentence = f"the controller no longer has the contents of {step.object}; `failover deploy` brings them again"
                 events.append(
                     StepFailed(step=step.id, refusal=Refusal(code="no-contents", sentence=sentence))
                 )

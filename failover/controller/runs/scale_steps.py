@@ -165,7 +165,7 @@ class ScaleSteps:
         )
 
     def _completed(self, intent: Intent, effect: Effect) -> list[Entry]:
-        """A scale is done with its answer, which shows the workload as it is now."""
+        """Complete the step without a read-back: the API server's answer already shows the new state."""
         if isinstance(intent.change, ScaleChange) and effect.permit is not None:
             self.events.put(intent, intent.change, effect.permit)
         return [done(intent.step, effect.after)]

@@ -89,7 +89,8 @@ async def _send_object(context: Context, permit: Permit, change: ObjectChange) -
         return _not_open(change.cluster)
     if body is None:
         return Effect(
-            result=EffectResult.REJECTED, detail=f"nobody knows the contents of {change.object} any more"
+            result=EffectResult.REJECTED,
+            detail=f"the controller no longer has the contents of {change.object}",
         )
     context.changes.note(change.cluster, context.now().mono)
     state = await cluster.apply_object(permit, change, body)

@@ -15,7 +15,7 @@ Row = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]
 def cannot_end(context: Context, run: Run, step: WaitReadyStep) -> Refusal | None:
     """Why the wait cannot end well: without the stuck replicas, fewer would be ready than it needs.
 
-    Planned runs wait on, up to their deadline: nobody is without service, and no next plan follows by itself.
+    Planned runs wait on, up to their deadline: no client is without service, and no next plan follows by itself.
     """
     if not run.plan.run_kind.answers_loss or not _any_waits(context, step):
         return None

@@ -305,7 +305,7 @@ class Context:
         return self._history
 
     def busy(self) -> tuple[tuple[ApplicationName, RunId], ...]:
-        """Applications with an unfinished run, or with one that is about to open. Preparations hold up nobody."""
+        """Applications with an unfinished run, or with one that is about to open. Preparations do not count."""
         held = tuple((name, run.id) for run in self.runs_under_way() for name in busy_applications(run))
         return (*held, *((name, run) for name, run in self.claims.items() if (name, run) not in held))
 

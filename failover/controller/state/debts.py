@@ -1,8 +1,7 @@
-"""What clusters are owed, because nobody could ask them then: objects that they did not get, and objects that a person has ordered
-to go.
+"""Debts: the deploys and deletions that a cluster missed while it was unreachable.
 
-A debt is no queue of operations. It is worked out anew from what is wanted and the ledger, so it is never paid twice, and it ends
-where another deploy brings something else.
+Debts are not queued. They are computed from the deployed releases, the deletion orders and the ledger, so a debt is never paid
+twice, and a newer deploy replaces it.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -23,10 +22,10 @@ from failover.planner.objects.standing import given
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Debt:
-    """What one cluster is owed of one application.
+    """The changes to one application that one cluster missed.
 
-    `lacking`: it never got these; `older`: it has another version of these; `obsolete`: these shall go. `waits_for`: why nothing
-    happens there now, "" if something does. `by_hand`: nothing happens by itself.
+    `lacking`: objects that it never got. `older`: objects that it has in another version. `obsolete`: objects to remove.
+    `waits_for`: why the debt cannot be paid now; "" if it can. `by_hand`: only a person's deploy pays it.
     """
 
     application: ApplicationName
@@ -41,8 +40,8 @@ class Debt:
     def sentence(self) -> str:
         """`north-1 is owed 3 objects of site: …`."""
         if self.obsolete:
-            why = self.waits_for or "they are removed now"
-            return f"{self.cluster} still has {counted(len(self.obsolete), 'object')} of {self.application} that shall go: {why}"
+            why = self.waits_for or "they are being removed"
+            return f"{self.cluster} still has {counted(len(self.obsolete), 'object')} of {self.application} to remove: {why}"
         parts = [counted(len(self.lacking), "object")] if self.lacking else []
         if self.older:
             parts.append(f"a newer version of {counted(len(self.older), 'object')}")
@@ -57,7 +56,7 @@ def debts(context: Context) -> tuple[Debt, ...]:
 
 
 def _obsolete(context: Context, known: Collection[ClusterName]) -> Iterator[Debt]:
-    """What should have gone."""
+    """Debts from missed deletions."""
     identities = context.observed.identities
     busy = {name for name, _ in context.busy()}
     for deletion, cluster, rows in context.releases.deletions.owed(
@@ -65,7 +64,7 @@ def _obsolete(context: Context, known: Collection[ClusterName]) -> Iterator[Debt
     ):
         if cluster in known and deletion.application not in busy:
             rebuilt = cluster in context.observed.identity_mismatches
-            why = "it is another cluster than before (`failover ack`)" if rebuilt else ""
+            why = "the cluster's identity has changed (`failover ack`)" if rebuilt else ""
             yield Debt(
                 application=deletion.application,
                 cluster=cluster,
@@ -77,7 +76,7 @@ def _obsolete(context: Context, known: Collection[ClusterName]) -> Iterator[Debt
 
 
 def _lacking(context: Context, known: Collection[ClusterName]) -> tuple[Debt, ...]:
-    """What has not come."""
+    """Debts from missed deploys."""
     return tuple(
         debt
         for _, deployed in sorted(context.releases.not_deleted().items())
@@ -119,7 +118,7 @@ def _debt(context: Context, deployed: Deployed, cluster: ClusterName, uid: str) 
 
 
 def _not_ours(context: Context, cluster: ClusterName) -> set[ObjectRef]:
-    """Objects that somebody else has made there, by the latest look: a deploy leaves them alone."""
+    """Objects in the latest reading that failover does not own: a deploy leaves them alone."""
     seen, owned = context.seen_objects.get(cluster), context.ledger.owned.get(cluster, {})
     return {state.ref for state in seen.states if state.exists and state.ref not in owned} if seen else set()
 
@@ -129,7 +128,7 @@ def _by_hand(context: Context, deployed: Deployed, cluster: ClusterName, uid: st
     application, observed = deployed.release.application, context.observed
     wanted = context.releases.wanted.get(application)
     if cluster in observed.identity_mismatches or (uid and observed.identities.get(cluster, uid) != uid):
-        return f"it is another cluster than at the deploy; `failover deploy {application}` brings them"
+        return f"the cluster's identity has changed since the deploy; `failover deploy {application}` brings them"
     if wanted is None:
         return "its manifests cannot be read now (`failover validate`)"
     if wanted.version != deployed.release.version:
@@ -138,7 +137,7 @@ def _by_hand(context: Context, deployed: Deployed, cluster: ClusterName, uid: st
 
 
 def _not_stable(context: Context, cluster: ClusterName, then: str = "gets what it lacks") -> str:
-    """Why nothing happens in the cluster yet; "" if it has been healthy for `stable`. `then`: what happens after that."""
+    """Why automation may not change the cluster yet; "" if it has been healthy for `stable`. `then`: what happens after that."""
     verdict = context.judgement.of_cluster(cluster)
     if not has_endpoint(context.policy.fleet, cluster):
         return "it has no endpoint, so it waits for your own `failover deploy` or `failover delete`"

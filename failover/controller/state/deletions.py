@@ -1,4 +1,4 @@
-"""What people have ordered to go. Kept in the store, so that a cluster that could not be asked loses it once it is back."""
+"""Deletion orders. They are stored, so that an unreachable cluster's objects are removed once it is back."""
 
 import json
 from collections.abc import Collection, Iterator, Mapping
@@ -17,13 +17,13 @@ DELETIONS_KEY = "deletions"
 
 @dataclass(slots=True)
 class Deletions:
-    """`ordered`: the latest order for each application, until a deploy takes it back."""
+    """`ordered`: the latest order for each application, until a deploy cancels it."""
 
     ordered: Mapping[ApplicationName, Deletion] = field(default_factory=dict)
     _version: int = 0
 
     async def load(self, store: Store) -> None:
-        """Read what was ordered before."""
+        """Load the saved orders."""
         found = await store.get(DELETIONS_KEY)
         if found is not None:
             self._version, text = found
@@ -41,7 +41,7 @@ class Deletions:
         epoch: Epoch | None,
         before: Deletion | None = None,
     ) -> None:
-        """A deploy wants the objects again, or the order was not carried out and the one `before` it holds."""
+        """Cancel an order that a deploy supersedes or that was not carried out. Restores the order `before`, if given."""
         if before is not None:
             await self.order(store, before, epoch)
         elif application in self.ordered:
@@ -62,9 +62,9 @@ class Deletions:
     def owed(
         self, ledger: ObjectLedger, identities: Mapping[ClusterName, str], silent: Collection[Unfinished]
     ) -> Iterator[tuple[Deletion, ClusterName, tuple[OwnedObject, ...]]]:
-        """The objects that should have gone from clusters which could not be asked, at the order or while it was carried out (`silent`).
+        """The objects left to remove from clusters that were unreachable at the order, or during its run (`silent`).
 
-        A namespace alone is none: others may use it.
+        Skips a cluster where only namespaces and CustomResourceDefinitions remain: other applications may use them.
         """
         for name, deletion in sorted(self.ordered.items()):
             fell = {

@@ -107,7 +107,7 @@ def _of_no_cluster(policy: Policy, zones: Mapping[ZoneName, ZoneState]) -> dict[
                 if canonical_value(name.record_type, value) not in known:
                     sentence = (
                         f"{absolute_name(name.name)} {name.record_type} holds {value}, which belongs to no cluster of the policy: "
-                        "nobody checks whether it serves"
+                        "no probe checks whether it serves"
                     )
                     found[name.zone] = (*found.get(name.zone, ()), sentence)
     return found

@@ -25,7 +25,7 @@ SERVERS_EVERY_S = 30.0
 HEALTH_EVERY_S = 600.0
 FENCE_EVERY_S = 60.0
 SILENT_AFTER_S, SILENT_FOR_S = 2.0, 30.0
-"""A cluster is silent if a reading failed after so long a wait. For so long nobody's command waits for it again."""
+"""A cluster is silent if a reading failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
 NEVER = float("-inf")
 Name = TypeVar("Name", bound=str)
 NEEDS_A_PERSON = (LocalFault, Rejected)

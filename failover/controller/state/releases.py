@@ -26,7 +26,7 @@ from failover.model.reasons import Problem
 
 RELEASE_KEY = "releases/"
 DIGEST_KEY = "object-key"
-"""The store's key of the secret with which digests are made, so that nobody can guess a Secret's value from its digest."""
+"""The store's key of the secret with which digests are made, so that a Secret's value cannot be guessed from its digest."""
 
 
 PREVIOUS_MAX = 20_000
@@ -39,8 +39,8 @@ NONE_OWED: Mapping[ClusterName, str] = {}
 class Deployed:
     """The version that was deployed last, and who did it.
 
-    `bodies`: by digest, without those of Secrets. `owed`: clusters that could not be asked then, with their identity ("" if nobody
-    had read it yet). `past`: this deploy and earlier ones, as far as they replaced something. `previous`: the version before this
+    `bodies`: by digest, without those of Secrets. `owed`: clusters that could not be asked then, with their identity ("" if it
+    had not been read yet). `past`: this deploy and earlier ones, as far as they replaced something. `previous`: the version before this
     one, whose bodies are kept as well.
     """
 
@@ -54,7 +54,7 @@ class Deployed:
 
 
 async def _nothing_to_read() -> None:
-    """Nobody follows any files."""
+    """The default when no manifest files are watched."""
 
 
 @dataclass(slots=True)
@@ -122,7 +122,7 @@ class Releases:
     ) -> Deployed:
         """What a deploy of this version leaves to remember, to be saved before the first change. `owed`: see `Deployed`.
 
-        `unproven`: versions that nobody wants to go back to.
+        `unproven`: versions whose latest deploy did not succeed; they are no target for a rollback.
         """
         before = self.deployed.get(release.application)
         past = after_deploy(
@@ -151,7 +151,7 @@ class Releases:
         return {name: one for name, one in self.deployed.items() if not self.deletions.is_deleted(name)}
 
     def body(self, name: str) -> str | None:
-        """The body that a digest names; None where nobody here knows it any more."""
+        """The body that a digest names; None if the controller no longer has it."""
         return self._bodies.get(name)
 
     def _release(self, manifests: Manifests) -> Release:

@@ -18,7 +18,7 @@ def not_returned(
     published: Mapping[ApplicationName, Collection[ClusterName]],
 ) -> list[dict[str, Any]]:
     """One row for each domain that a failback can return: the applications that serve in the cluster again, and whose DNS names
-    do not give it since a run answered its loss. Whoever drained a cluster knows that it is empty.
+    do not give it since a run answered its loss. Drained clusters are left out: they are empty on purpose.
     """
     verdict = judgement.of_cluster(cluster)
     if verdict is None or not verdict.kind.serves:

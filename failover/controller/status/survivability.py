@@ -45,7 +45,7 @@ def _promise(application: ApplicationName, domain: Domain) -> dict[str, Any]:
 
 
 def _outcome(item: LossOutcome) -> dict[str, Any]:
-    """`survives`: null where nobody knows."""
+    """`survives`: null if unknown."""
     return {
         "domains": [str(domain) for domain in item.domains],
         "survives": item.survives,

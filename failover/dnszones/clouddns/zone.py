@@ -1,7 +1,7 @@
 """Zones on Google Cloud DNS.
 
 Uses the transport and credentials of Google's own client, with plain JSON for record sets and changes: its
-`ResourceRecordSet` raises KeyError on routing policies (facts/dns.md 2.2). A deletion must match exactly, which makes
+`ResourceRecordSet` raises KeyError on routing policies. A deletion must match exactly, which makes
 every change a compare-and-swap.
 """
 

@@ -155,7 +155,7 @@ class ProviderZone(ZoneAdapter):
         """True once the provider says that its name servers have the change. That is no proof: they are asked as well."""
 
     async def _locked(self, keys: Collection[Key]) -> list[str]:
-        """A sentence for each of these record sets that the provider lets nobody change. Raises TargetError."""
+        """A sentence for each of these record sets that the provider has locked against changes. Raises TargetError."""
         return []
 
     @abstractmethod
@@ -475,7 +475,7 @@ class ProviderZone(ZoneAdapter):
     async def _ask_api(self, wanted: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """An answer in the API's name while a change is in progress or weights differ; () once all is as wanted.
 
-        A DNS answer gives one value of a weighted record set, so that only the API can tell the weights (facts/dns.md 2.3).
+        A DNS answer gives one value of a weighted record set, so that only the API can tell the weights.
         """
         problems, pending = [], False
         weighted = [item for item in wanted if item.weights]

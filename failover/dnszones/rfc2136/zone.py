@@ -357,7 +357,7 @@ class RFC2136Zone(ZoneAdapter):
         return True
 
     async def _read_back(self, change: ZoneChange) -> None:
-        """Read the change back: servers answer NOERROR and ignore what their rules forbid (facts/dns.md 2.3)."""
+        """Read the change back: servers answer NOERROR and ignore what their rules forbid."""
         where = f"zone {self.name}, application {change.application}"
         try:
             if await self._holds(change):

@@ -1,7 +1,6 @@
 """Zones on Amazon Route 53, through boto3.
 
-A change deletes the old records exactly and creates the new ones. It never uses UPSERT, which does not compare
-(facts/dns.md 2.1).
+A change deletes the old records exactly and creates the new ones. It never uses UPSERT, which does not compare.
 """
 
 import re

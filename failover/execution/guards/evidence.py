@@ -197,7 +197,7 @@ def serves_still(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def _serves_or_unprobed(verdict: Verdict | None, name: ClusterName, situation: GuardContext) -> bool:
-    """Clients are served there, or the cluster has no endpoint, so that nobody can tell."""
+    """Clients are served there, or the cluster has no endpoint to probe."""
     if verdict is None:
         return False
     return verdict.kind in (VerdictKind.HEALTHY, VerdictKind.DEGRADED) or not has_endpoint(

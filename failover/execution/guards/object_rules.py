@@ -55,7 +55,7 @@ def _removal_refusals(change: ObjectChange, run: Run, situation: GuardContext) -
     ordered = situation.deletions.get(change.application)
     said = ordered is not None and ordered.orders(cluster, change.cluster_uid, row)
     if not run.plan.run_kind.removes_objects or (is_automatic(run.actor) and not said):
-        sentence = f"nobody has ordered to delete {change.object} in {cluster}"
+        sentence = f"no operator has ordered the deletion of {change.object} in {cluster}"
         yield refuse("absence", sentence, application=change.application)
     deletes = change.action is ObjectAction.DELETE and holds_data(change.object)
     if deletes and not (ordered is not None and ordered.with_data) and "data" not in run.plan.overrides:

@@ -65,7 +65,7 @@ def regions_away(history: Iterable[RunSummary], situation: GuardContext) -> set[
 
 
 def lost_regions(situation: GuardContext) -> set[str]:
-    """Regions with a cluster whose loss is confirmed, also if nothing was moved away from them: nobody can count on them."""
+    """Regions with a cluster whose loss is confirmed, also if nothing was moved away from them: no plan can count on them."""
     return {
         region
         for verdict in situation.judgement.verdicts

@@ -181,16 +181,17 @@ def _may_leave(entry: ClusterEntry, item: RecordChange, application: Application
     replicas; for a name that publishes one cluster, the substitute that is being replaced.
     """
     if run.plan.run_kind is RunKind.REBALANCE:
-        return _shrinks(entry, application.name, run)
+        return _left_without_replicas(entry, application.name, run)
     if run.plan.run_kind is not RunKind.FAILBACK:
         return entry.name in run.plan.sources
     name = _dns_name(item, application)
     if name is not None and (name.publish is Publish.FIRST or name.record_type is RecordType.CNAME):
         return entry.name not in run.plan.sources
-    return _shrinks(entry, application.name, run)
+    return _left_without_replicas(entry, application.name, run)
 
 
-def _shrinks(entry: ClusterEntry, application: ApplicationName, run: Run) -> bool:
+def _left_without_replicas(entry: ClusterEntry, application: ApplicationName, run: Run) -> bool:
+    """Whether the plan has placements of the application in this cluster, and all of them end at 0 replicas."""
     rows = [
         row
         for part in run.plan.applications

@@ -89,10 +89,10 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     # single changes of other objects
     ("not-ours", "I31", BY_NAME, "only objects that failover created or adopted are changed"),
     ("conflict", "I31", BY_NAME, "fields that belong to another manager stay as they are"),
-    ("absence", "I36", FIRM, "nothing is deleted but by a person's word: a file or an entry that is gone stops and deletes nothing"),
-    ("data", "I36", BY_NAME, "what holds data is deleted only with `--with-data`"),
+    ("absence", "I36", FIRM, "only a person's command deletes objects: removing a file or an entry stops and deletes nothing"),
+    ("data", "I36", BY_NAME, "objects that hold data are deleted only with `--with-data`"),
     ("soak", "I38", BY_NAME, "a changed version serves in one cluster for `soak` before others get it, region by region"),
-    ("needed", "I36", BY_NAME, "what another application needs is not deleted"),
+    ("needed", "I36", BY_NAME, "objects that another application needs are not deleted"),
     ("published", "I13", BY_NAME, "objects are not deleted while names send clients to them"),
     # single changes of record sets
     ("never-empty", "I13", FIRM, "a record set is never left without an address"),
@@ -120,16 +120,16 @@ def refuse(code: str, sentence: str, *evidence: str, application: str = "") -> R
 
 
 def wrong_override(codes: Iterable[str]) -> str:
-    """Why the first of these names nothing that a person may override; "" if all do.
+    """The error for the first code that is unknown or cannot be overridden; "" if there is none.
 
-    Rules that bind automation alone are right: they stop no person, with or without their name.
+    Accepts rules that bind only automation: they never stop a person, so naming them is harmless.
     """
     allowed = sorted(code for code, rule in RULES.items() if rule.overridable)
     for code in codes:
         rule = RULES.get(code)
         if rule is None:
             close = difflib.get_close_matches(code[:120], allowed, n=1, cutoff=0.6)
-            hint = f"; did you mean {close[0]}?" if close else ""
+            hint = f"; did you mean {close[0]}?" if close else "."
             return f"there is no rule {code!r}{hint} These can be overridden: {', '.join(allowed)}"
         if rule.firmness is Firmness.FIRM:
             return f"{code} cannot be overridden by anybody: {rule.about}. These can: {', '.join(allowed)}"

@@ -48,7 +48,7 @@ def _is_draft(run: Run) -> bool:
 
 
 def drafted(run: Run) -> Run:
-    """The run for `apply` to change in place. Nobody else may see it before it is `finished`."""
+    """The run for `apply` to change in place. Do not share it before it is `finished`."""
     return run if _is_draft(run) else replace(run, steps=_Draft(run.steps))
 
 
@@ -228,7 +228,7 @@ def _step_done(run: Run, event: StepDone, entry: JournalEntry) -> Run:
         return run
     intent = before.intent
     if intent is not None and isinstance(intent.change, ObjectChange):
-        intent = None  # nobody asks for it any more, and a deploy may have 100,000 of them
+        intent = None  # it is never read again, and a deploy may have 100,000 of them
     progress = replace(
         before,
         state=StepState.DONE,

@@ -1,4 +1,4 @@
-"""Finds clusters that fell silent while something was deployed there."""
+"""Finds clusters that stopped answering during a deploy or deletion, and versions whose deploy did not succeed."""
 
 from collections.abc import Iterable
 
@@ -7,14 +7,14 @@ from failover.model.journal import Run, RunState, StepState
 from failover.model.plan import ObjectStep, RunKind
 
 SILENT = frozenset({"target-silent", "target-lost", "outcome-unknown"})
-"""Why a step fails whose cluster no longer answers."""
+"""The failure codes of a step whose cluster no longer answers."""
 
 Unfinished = tuple[ApplicationName, str, ClusterName]
-"""An application, its version ("" for a deletion), and a cluster that did not get or lose all of it."""
+"""An application, its version ("" for a deletion), and a cluster where the deploy or deletion is incomplete."""
 
 
 def fell_silent(runs: Iterable[Run]) -> frozenset[Unfinished]:
-    """What finished deploys and deletions could not bring to their end, because a cluster no longer answered."""
+    """The deploys and deletions that ended incomplete because a cluster no longer answered."""
     found: set[Unfinished] = set()
     for run in runs:
         if not run.plan.run_kind.about_applications or not run.state.final or run.state is RunState.DONE:
@@ -29,7 +29,7 @@ def fell_silent(runs: Iterable[Run]) -> frozenset[Unfinished]:
 
 
 def unproven(runs: Iterable[Run]) -> frozenset[tuple[ApplicationName, str]]:
-    """Versions whose latest deploy did not come to a good end: they may have failed in their first cluster."""
+    """Versions whose latest deploy has not succeeded: they may have failed in their first cluster."""
     latest: dict[tuple[ApplicationName, str], RunState] = {}
     for run in runs:
         if run.plan.run_kind is RunKind.DEPLOY:

@@ -49,7 +49,7 @@ SILENCE_MAX_S = 600.0
 """How long a step waits for a cluster that does not answer. A zone has a limit of its own (`patience`)."""
 
 HURRY_S = 15.0
-"""The same for guards, clusters and zones in a run that gives way: whoever takes over waits for it."""
+"""The same for guards, clusters and zones in a run that gives way: the run that takes over waits for it."""
 
 
 class May(StrEnum):

@@ -40,7 +40,7 @@ def body_to_apply(body: str, change: ObjectChange, epoch: Epoch) -> dict[str, An
 
 @lru_cache(maxsize=256)
 def _parsed(body: str) -> dict[str, Any]:
-    """The same body goes to many clusters. Nobody changes what is returned."""
+    """The same body goes to many clusters. Callers must not change the result."""
     found: dict[str, Any] = json.loads(body)
     return found
 

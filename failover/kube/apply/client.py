@@ -168,7 +168,7 @@ class ObjectClient:
                 return await self._try(look, resource, wanted, body, state, item)
             except Conflict:
                 continue  # it moved between the two requests
-        sentence = f"{self._target}: {ref} is changed by others all the time, so nobody can compare it"
+        sentence = f"{self._target}: {ref} keeps changing, so it cannot be compared with its manifest"
         raise Unavailable(sentence, target=self._target)
 
     async def _try(
@@ -273,7 +273,7 @@ class ObjectClient:
     async def _send_until_settled(
         self, permit: Permit, path: str, sent: dict[str, Any], change: ObjectChange
     ) -> dict[str, Any]:
-        """Send an apply, and again if nobody but the workload's own controller has written meanwhile. Raises Conflict otherwise."""
+        """Send an apply, and retry if only the workload's own controller has written meanwhile. Raises Conflict otherwise."""
         uid, version, seen = self._read_last.get(change.object, ("", "", ""))
         known = uid != "" and (uid, version) == (change.uid, change.resource_version)
         for _ in range(ATTEMPTS_MAX):

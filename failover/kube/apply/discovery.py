@@ -98,7 +98,7 @@ class Discovery:
             }
         except (KeyError, TypeError):
             target = self._transport.target
-            sentence = f"{target}: /apis is no list of groups, so nobody knows its kinds"
+            sentence = f"{target}: /apis did not return a list of groups, so the cluster's kinds are unknown"
             raise Unavailable(sentence, target=target) from None
 
     async def _read(self, api_version: str) -> dict[str, Resource]:
@@ -118,5 +118,6 @@ class Discovery:
         except (KeyError, TypeError):
             target = self._transport.target
             raise Unavailable(
-                f"{target}: {prefix} is no list of resources, so nobody knows its kinds", target=target
+                f"{target}: {prefix} did not return a list of resources, so its kinds are unknown",
+                target=target,
             ) from None

@@ -28,9 +28,9 @@ def without(owned: FieldSet, taken: FieldSet) -> dict[str, Any]:
 
 
 def after_takeover(metadata: Mapping[str, Any]) -> list[dict[str, Any]] | None:
-    """`managedFields` once nobody but us owns the fields that our apply names. None: it is so already.
+    """`managedFields` once failover alone owns the fields that our apply names. None: it is so already.
 
-    A field that leaves the manifest is removed only if nobody else owns it. Applying a value that another manager has
+    A field that leaves the manifest is removed only if no other manager owns it. Applying a value that another manager has
     set makes both of them its owners, even by force.
     """
     entries = list(metadata.get("managedFields") or ())
@@ -45,7 +45,7 @@ def after_takeover(metadata: Mapping[str, Any]) -> list[dict[str, Any]] | None:
 
 
 def owns_replicas(metadata: Mapping[str, Any]) -> bool:
-    """Whether nobody but our apply has set `spec.replicas`. An apply that left it out would then remove it."""
+    """Whether only our apply has set `spec.replicas`. An apply that left it out would then remove it."""
     owners = [
         manager_of(entry)
         for entry in metadata.get("managedFields") or ()

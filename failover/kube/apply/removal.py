@@ -29,7 +29,7 @@ OF_KUBERNETES = frozenset({("configmaps", "kube-root-ca.crt"), ("serviceaccounts
 ROUTINE = frozenset({"customresourcecleanup.apiextensions.k8s.io", "foregroundDeletion", "orphan"})
 """Finalizers that Kubernetes sets and removes by itself within moments."""
 PASSING = frozenset({"endpoints", "endpointslices", "events", "leases"})
-"""Kinds that Kubernetes keeps about other objects, and that nobody misses."""
+"""Kinds that Kubernetes keeps about other objects. They do not block a deletion."""
 
 ReadMetadata = Callable[[str], Awaitable[list[dict[str, Any]]]]
 """Reads the list under a path, and returns the metadata of each object."""
@@ -94,7 +94,7 @@ class ObjectRemover:
             await self._discovery.in_namespaces() if ref.kind == "Namespace" else await self._defined(ref)
         )
         left: list[str] = []
-        unlisted: list[str] = [] if resources else [ref.name]  # nobody knows what it brings
+        unlisted: list[str] = [] if resources else [ref.name]  # its kinds are unknown
         for resource in resources:
             if resource.plural in PASSING:
                 continue

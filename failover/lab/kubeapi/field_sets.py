@@ -21,7 +21,7 @@ UNMANAGED = frozenset(
         "generateName",
     }
 )
-"""Fields of `metadata` that nobody owns."""
+"""Fields of `metadata` that no manager owns."""
 
 
 def managed_part(item: dict[str, Any]) -> dict[str, Any]:

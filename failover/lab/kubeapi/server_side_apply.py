@@ -1,6 +1,6 @@
 """Server-side apply as a real API server does it: co-owners of equal values, conflicts, and fields that left the manifest.
 
-Pure. Results share parts with their input, so nobody may change them.
+Pure. Results share parts with their input, so callers must not change them.
 """
 
 from typing import Any

@@ -66,9 +66,9 @@ ENFORCED_EARLIER = {
 tests cover them.
 """
 NOT_PLAYED = {
-    "data": "nobody deletes an application in a seed",
+    "data": "no seed deletes an application",
     "needed": "the seeds have one application with manifests",
-    "published": "nobody deletes an application in a seed",
+    "published": "no seed deletes an application",
     "soak": "it refuses nothing: it makes a deploy wait",
 }
 """Rules that no seed reaches. Tests of the controller cover them."""

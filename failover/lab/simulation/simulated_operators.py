@@ -127,7 +127,7 @@ def _regions_to_fail_back(world: SimulatedWorld) -> list[str]:
 
 
 async def end_of_run(world: SimulatedWorld, run: str) -> RunState | None:
-    """Wait until a run has ended or is halted, 600 s at most. None where nobody knows it any more."""
+    """Wait until a run has ended or is halted, 600 s at most. None if the run is no longer known."""
     for _ in range(600):
         context = _context(world)
         found: Run | None = None if context is None else context.runs.get(run)  # type: ignore[call-overload]

@@ -96,7 +96,7 @@ class TrueState:
         self.thawed_at = float("-inf")
         """When a frozen controller process last continued."""
         self.folder = ManifestFolder(clusters=tuple(self.clusters), seed=seed) if shape.deploys else None
-        """The manifests of `shop`; None in a fleet where nobody deploys."""
+        """The manifests of `shop`; None in a fleet without deploys."""
         self._heartbeat_number = 0
         self._create_workloads_and_records(shape)
 

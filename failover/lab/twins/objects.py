@@ -57,7 +57,7 @@ def address_of(path: str) -> Address:
 
 
 class TwinObjects:
-    """The objects of one cluster. Nobody may change what it returns."""
+    """The objects of one cluster. Callers must not change the objects that it returns."""
 
     def __init__(self, world: "ClusterWorld") -> None:
         self._world = world
@@ -187,7 +187,7 @@ class TwinObjects:
             definitions = [one for (_, plural, _, _), one in self._items.items() if plural == CUSTOM.plural]
             self._custom = defined_kinds(definitions, 0.0)
         if kind.kind == "HorizontalPodAutoscaler":
-            self._scale_by(item)
+            self._attach_autoscaler(item)
         return item
 
     def _run(self, ref: WorkloadRef, spec: Object, manager: str) -> int:
@@ -204,8 +204,8 @@ class TwinObjects:
         workload.requests = template_requests((spec.get("template") or {}).get("spec") or {})
         return workload.version
 
-    def _scale_by(self, item: Object) -> None:
-        """The autoscaler owns the replicas of its target."""
+    def _attach_autoscaler(self, item: Object) -> None:
+        """Attach this autoscaler to its workload, and raise the replicas to `minReplicas` unless they are 0."""
         spec, metadata = item["spec"], item["metadata"]
         target = spec["scaleTargetRef"]
         ref = WorkloadRef(object_kind=target["kind"], namespace=metadata["namespace"], name=target["name"])

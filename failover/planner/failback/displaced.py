@@ -305,7 +305,7 @@ def _substitutes(
 
 
 def _maximum_after(autoscaler: Autoscaler, former: FormerLimits, replicas: int) -> int | None:
-    """The former `maxReplicas`, as far as the replicas that stay allow; None if nobody raised it, or somebody else since."""
+    """The former `maxReplicas`, as far as the replicas that stay allow; None if no run raised it, or it has changed since."""
     if former.maximum is None or autoscaler.max_replicas != former.maximum_set:
         return None
     found = max(former.maximum, replicas)

@@ -137,7 +137,7 @@ def _loses_data(row: OwnedObject, state: ObjectState | None) -> bool:
 def _with_data(fleet: FleetView) -> bool:
     """Whether a person said so. The rule then refused something: only objects with data ask."""
     if DATA in fleet.request.overrides:
-        fleet.needed.add(DATA)
+        fleet.overrides_used.add(DATA)
         return True
     return False
 
@@ -169,7 +169,7 @@ def _step(name: ApplicationName, row: ObjectRow, look: ClusterObjects) -> Object
 
 
 def _published(fleet: FleetView, application: Application, clusters: set[ClusterName]) -> Refusal | None:
-    """Why the objects must stay: names still send clients to these clusters, or nobody can tell."""
+    """Why the objects must stay: names still send clients to these clusters, or a zone cannot be read."""
     found: list[str] = []
     for name in application.dns:
         if name.zone not in fleet.zones:

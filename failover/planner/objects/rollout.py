@@ -66,7 +66,7 @@ def _proving(
 
 def _all_at_once(fleet: FleetView) -> bool:
     if SOAK in fleet.request.overrides:
-        fleet.needed.add(SOAK)
+        fleet.overrides_used.add(SOAK)
         return True
     return False
 

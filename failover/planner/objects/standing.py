@@ -16,7 +16,7 @@ def standing_of(wanted: WantedObject, state: ObjectState | None, owned: OwnedObj
     if not state.exists:
         return Standing.REFUSED if state.refused else Standing.MISSING
     if owned is None or owned.uid != state.uid:
-        # Applications share namespaces: one that exists is used, and belongs to nobody.
+        # Applications share namespaces: one that exists is used, and belongs to no application.
         return Standing.SAME if wanted.ref.kind == "Namespace" else Standing.NOT_OURS
     if state.refused:
         return Standing.REFUSED

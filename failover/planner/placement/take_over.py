@@ -66,7 +66,7 @@ def take_over(
 
 
 def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
-    """Replicas of the workload in the sources, without those that were prepared there. The demand where nobody looked.
+    """Replicas of the workload in the sources, without those that were prepared there. The demand if a source was never read.
 
     A source that an earlier run moved away from counts no more: that run took over what it needed.
     """

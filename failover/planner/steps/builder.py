@@ -100,7 +100,10 @@ class Builder:
         needs: Iterable[StepId] = (),
         reason: str,
     ) -> ScaleStep:
-        """Set `minReplicas` of the workload's autoscaler, and `maxReplicas` where it is lower, or to `maximum`."""
+        """Set `minReplicas` of the workload's autoscaler to `after`.
+
+        `maxReplicas` becomes `maximum` if that is given; otherwise it is raised to `after` if it is lower.
+        """
         autoscaler = state.autoscaler
         assert autoscaler is not None, "only for workloads with an autoscaler"
         if maximum is None and autoscaler.max_replicas < after:

@@ -21,7 +21,7 @@ def within_share(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
         return part
     split = _split(part, share)
     if split != part and RULE in fleet.request.overrides:
-        fleet.needed.add(RULE)
+        fleet.overrides_used.add(RULE)
         return part
     return split
 

@@ -64,7 +64,7 @@ def _domains(item: Parsed) -> Iterator[Problem]:
 
 
 def _headroom(item: Parsed) -> Iterator[Problem]:
-    """Warns of a share (0.05) where a percentage (5) is asked for, and refuses one that nobody would choose."""
+    """Warns of a share (0.05) where a percentage (5) is asked for, and refuses an implausible one."""
     percent = item.document.spec.headroom
     if 0 < percent < 1:
         sentence = f"is in percent: {percent:g} leaves next to nothing free; write {percent * 100:g} for {percent * 100:g} %"
@@ -107,9 +107,7 @@ def _clusters(item: Parsed) -> Iterator[Problem]:
     for path, one in clusters_with_paths(item):
         endpoint = one.endpoint
         if not endpoint.ipv4 and not endpoint.ipv6:
-            sentence = (
-                "has neither ipv4 nor ipv6, so nobody can tell whether it serves: automation gives it nothing"
-            )
+            sentence = "has neither ipv4 nor ipv6, so no probe can tell whether it serves: automation gives it nothing"
             yield item.marked.problem((*path, "endpoint"), sentence, warning=True)
         for family in ("ipv4", "ipv6"):
             for number, address in enumerate(getattr(endpoint, family)):

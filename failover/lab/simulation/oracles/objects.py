@@ -1,4 +1,4 @@
-"""Oracles of I31 to I39: which objects of applications are created, changed and deleted, and what nobody may read."""
+"""Oracles of I31 to I39: which objects of applications are created, changed and deleted, and which values must stay secret."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -211,7 +211,7 @@ class AbsenceIsNoOrder(Oracle):
         self.must(
             event.seen is None or (named and run is not None and run.plan.run_kind.removes_objects),
             event.at,
-            f"{event.intent} deletes {event.workload} in {event.target}, and nobody has ordered that",
+            f"{event.intent} deletes {event.workload} in {event.target}, and no operator has ordered that",
         )
         self.made.discard((event.target, event.workload))
 
@@ -224,7 +224,7 @@ class AbsenceIsNoOrder(Oracle):
                 self.must(
                     cluster.objects.find(key_of(ref)) is not None,
                     self.world.mono,
-                    f"{ref} in {name} is gone, and nobody has deleted it",
+                    f"{ref} in {name} is gone, but no deletion of it is recorded",
                 )
 
 
@@ -283,7 +283,7 @@ class NoClusterWaitsForAnother(Oracle):
 class LeavingStopsNothing(Oracle):
     """Runs that began before go on as planned."""
 
-    invariant, about = "I39", "nobody stops what runs in a cluster because it leaves the fleet"
+    invariant, about = "I39", "workloads keep running in a cluster that leaves the fleet"
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
