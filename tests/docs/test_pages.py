@@ -5,20 +5,27 @@ import re
 import signal
 import time
 from collections.abc import Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
+import yaml
 
 from failover.cli import exit_codes as exits
 from failover.lab.faults import switch
 from failover.lab.truth import answers
+from failover.store.reader import NoStore, open_reader
+from failover.web.tokens import token_digest
 from tests.docs.pages import PAGES, ROOT, Reader, commands_of, parse
+from tests.docs.untyped import UNTYPED
 from tests.federation.worlds import write_files
 from tests.support.shop import Shop
 
 STABLE_S = 10.5
 """Longer than a region has to be healthy in the lab before anything returns to it."""
 ALL, AWAY = ("127.0.1.1", "127.0.1.2", "127.0.1.3"), ("127.0.1.2", "127.0.1.3")
+LOOKS = {"": (exits.DONE, exits.UNHEALTHY, exits.REFUSED)}
+"""Exit codes for lines that a reader looks up without the trouble that they are for."""
 LOOKED_UP = [page for page in PAGES if f'"{page}"' not in Path(__file__).read_text()]
 """Pages without a story of their own here."""
 
@@ -47,11 +54,11 @@ def lose_north(shop: Shop) -> None:
     shop.verdict("north-1", "DOWN")
 
 
-def bring_home(shop: Shop) -> None:
+def bring_home(shop: Shop, domain: str = "region/north") -> None:
     switch(shop.lab, "datacenter", "north", on=False)
     shop.verdict("north-1", "HEALTHY")
     assert shop.failover("resume").returncode == exits.DONE
-    done = shop.failover("failback", "region/north", "--override", "not-stable", "--yes")
+    done = shop.failover("failback", domain, "--override", "not-stable", "--yes")
     assert done.returncode == exits.DONE, done.stdout + done.stderr
     assert answers(shop.lab, "shop") == ALL
 
@@ -73,8 +80,33 @@ def epoch(shop: Shop) -> int:
     return int(json.loads(shop.failover("status", "-o", "json").stdout)["leader"]["epoch"])
 
 
-def test_tutorial_and_readme(reader: Reader) -> None:
-    shop = reader.shop
+def put_in_the_labs_clusters(shop: Shop, policy: Path) -> None:
+    """Give the tutorial's policy the addresses, the contexts and a workload of the lab."""
+    fleet, application = yaml.safe_load_all(policy.read_text())
+    fleet["spec"] |= {"profile": "fast", "probes": {"allowCidrs": ["127.0.0.0/8"]}}
+    (provider,) = fleet["spec"]["providers"]
+    clusters = [
+        one for region in provider["regions"] for site in region["datacenters"] for one in site["clusters"]
+    ]
+    for cluster, ours in zip(clusters, shop.lab.lab.clusters[1:], strict=True):
+        cluster["endpoint"] = {"ipv4": [ours.address]}
+        cluster["probe"]["port"] = ours.endpoint_port
+        cluster["access"] = {"kubeconfig": str(shop.lab.folder / "kubeconfig.yaml"), "context": ours.name}
+    application["spec"]["workloads"][0]["name"] = "shop-000"
+    policy.write_text(yaml.safe_dump_all([fleet, application]))
+
+
+def sees_replicas(state: Path) -> bool:
+    """Whether the controller of this state directory has found ready replicas in every cluster."""
+    with suppress(NoStore), closing(open_reader(state)) as store:
+        clusters = (store.document("status") or {}).get("clusters", [])
+        return bool(clusters) and all(cluster["replicas_ready"] for cluster in clusters)
+    return False
+
+
+def test_tutorial_and_readme(reader: Reader, request: pytest.FixtureRequest) -> None:
+    shop, mine = reader.shop, reader.folder / "mine"
+    request.addfinalizer(reader.close_terminals)
 
     def returned() -> None:
         shop.healthy()
@@ -89,8 +121,18 @@ def test_tutorial_and_readme(reader: Reader) -> None:
         "failover report": lambda: evacuation(shop, "done"),
         "failover failback": returned,
         "failover validate --policies mine": write_policy,
+        "failover probe": lambda: put_in_the_labs_clusters(shop, mine / "policy.yaml"),
+        "failover status --state mine": lambda: reader.until(
+            lambda: sees_replicas(mine / "state"), "replicas"
+        ),
     }
-    said = reader.follow("docs/tutorial.md", before=before)
+    shows = {
+        "failover probe": "(?s)east-1 +D +127.0.1.2 +ok.*west-1 +D +127.0.1.3 +ok",
+        "failover status --state mine": "east-1 .*2/2",
+        "kubectl": "(?s)ledger +ledger .*shop +shop-000 ",
+        "failover rbac": "serviceaccount/failover ",
+    }
+    said = reader.follow("docs/tutorial.md", before=before, shows=shows)
     for word in (
         "OK: ",
         "WAITING FOR YOU",
@@ -146,10 +188,15 @@ def test_clusters_come_and_go(tmp_path: Path) -> None:
     try:
         newcomer = Reader(shop, tmp_path)
         newcomer.begins_anew()
-        names = {"east": "north-1", "west": "south-1", "onprem": "west-1"}
+        names = {"east": "north-1", "west": "south-1", "onprem": "west-1", "CONTEXT...": "south-1 west-1"}
         died = {"failover evacuate": lambda: switch(shop.lab, "region", "north", on=True)}
-        said = newcomer.follow("docs/clusters.md", names=names, before=died)
-        assert "west-1 is a member" in said
+        shows = {
+            "failover join onprem": "west-1 is a member",
+            "failover join CONTEXT": "south-1 is a member",
+            "failover unjoin CLUSTER": "west-1 has left the fleet",
+        }
+        said = newcomer.follow("docs/clusters.md", names=names, before=died, shows=shows)
+        assert [path.name for path in tmp_path.glob("policies/cluster-*")] == ["cluster-south-1.yaml"]
         assert "9 of 9 ready" in said
         assert "6 objects are deleted in 2 clusters" in said
         assert "north-1 has left the fleet" in said
@@ -178,10 +225,26 @@ def test_a_region_is_lost_while_a_vantage_is_cordoned(reader: Reader) -> None:
     shop = reader.shop
     assert shop.failover("cordon", "vantage/elsewhere", "--reason", "upgrade").returncode == exits.DONE
     lose_north(shop)
-    reader.follow("runbooks/two-things-broken.md")
+
+    def north_is_evacuated() -> None:
+        assert answers(shop.lab, "shop") == AWAY
+
+    said = reader.follow(
+        "runbooks/two-things-broken.md",
+        before={"failover plan provider/": north_is_evacuated},
+        shows={
+            "failover plan provider/": "evacuation of provider/alpha",
+            "failover evacuate provider/": "still-serving",
+        },
+        ends={"failover plan provider/": (exits.REFUSED,), "failover evacuate provider/": (exits.REFUSED,)},
+    )
+    # The provider's other region still serves. The page says that the refusal ends with the command that overrides it.
     assert answers(shop.lab, "shop") == AWAY
+    code, shown = reader.type(re.findall(r"failover evacuate provider/alpha --override [ \w-]+", said)[-1])
+    assert code == exits.DONE, shown
+    assert answers(shop.lab, "shop") == ("127.0.1.3",)
     assert shop.failover("uncordon", "vantage/elsewhere").returncode == exits.DONE
-    bring_home(shop)
+    bring_home(shop, "provider/alpha")
 
 
 def test_controller_frozen_and_then_dead(reader: Reader) -> None:
@@ -244,7 +307,7 @@ def follow_dns_refuses(reader: Reader, run: str, *, resumes: int) -> None:
             "failover resume-run": survivors_are_well,
         },
         ends={**broken, "failover plan": (exits.DONE, exits.REFUSED), "failover resume-run": (resumes,)},
-        names={"RUN": run, "ZONE": "lab-test"},
+        names={"RUN": run},
     )
     assert answers(reader.shop.lab, "shop") == AWAY
 
@@ -272,10 +335,81 @@ def test_dns_says_the_words_that_the_runbook_explains(reader: Reader) -> None:
     key.write_text(good)
 
 
+def test_a_vantage_is_cordoned_and_comes_back(reader: Reader) -> None:
+    cordons = {"failover cordon": "(?s)the loss of .*cordoned: vantage/elsewhere"}
+    reader.follow("docs/concepts.md", shows=cordons, ends=LOOKS, again=False)
+    reader.follow("docs/benchmarks.md", again=False)
+    uncordons = {"failover uncordon": "uncordoned: vantage/elsewhere"}
+    reader.follow("runbooks/something-unseen.md", shows=uncordons, ends=LOOKS, again=False)
+
+
+def test_a_cluster_takes_replicas_again(reader: Reader) -> None:
+    reader.follow(
+        "docs/placement.md",
+        before={"failover uncordon": lambda: reader.shop.follow(["failover cordon west-1"])},
+        shows={
+            "failover explain": "west-1",
+            "failover uncordon": "uncordoned: .*west-1",
+            "failover ack": "released: west-1",
+        },
+        ends=LOOKS,
+        again=False,
+    )
+
+
+def test_a_zone_that_is_in_order_stays_as_it_is(reader: Reader) -> None:
+    reader.follow(
+        "docs/dns.md",
+        shows={
+            "failover dns repair": "repair of zone/lab-test",
+            "failover dns adopt": "adoption of zone/lab-test",
+            "failover dns prepare": "does not say prepare: true",  # the lab's zone is not at Route 53
+        },
+        ends={
+            "failover dns prepare": (exits.USAGE,),
+            **dict.fromkeys(("failover dns status", "failover dns verify", "failover dns plan"), LOOKS[""]),
+        },
+        again=False,
+    )
+    assert answers(reader.shop.lab, "shop") == ALL
+
+
 @pytest.mark.parametrize("page", LOOKED_UP)
 def test_what_is_looked_up(page: str, reader: Reader) -> None:
     """In a fleet that is well: a guard may refuse, and there may be nothing to do."""
-    reader.follow(page, ends={"": (exits.DONE, exits.UNHEALTHY, exits.REFUSED)}, again=False)
+    reader.follow(page, ends=LOOKS, again=False)
+
+
+def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Reader) -> None:
+    lab = reader.shop.lab
+    fleet = lab.policies / "fleet.yaml"
+    original = fleet.read_text()
+    names = {
+        "eu-west-a1": "west-1 --every 0.2",
+        "failover.example.net:7443": f"127.0.0.1:{lab.lab.listen_port}",
+        "heartbeat.token": "elsewhere.token",
+        "ca.pem": str(lab.folder / "ca.pem"),
+    }
+    shows = {"failover rbac --user": "name: alice", "failover vantage-token": "[0-9a-f]{64}"}
+    try:
+        said = reader.follow("docs/installation.md", names=names, shows=shows, ends=LOOKS, again=False)
+        token = reader.folder / "elsewhere.token"
+        digest = token_digest(token.read_text().strip())
+        assert digest in said
+        assert token.stat().st_mode & 0o777 == 0o600
+        (sender,) = reader.running
+        reader.until(lambda: "answers 401" in sender.log_tail(), "refusal")
+        fleet.write_text(
+            re.sub(r"( +)- name: west-1\n", rf"\g<0>\1  heartbeatSHA256: '{digest}'\n", original)
+        )
+        reader.until(lambda: "heartbeats reach" in sender.log_tail(), "heartbeat")
+    finally:
+        reader.close_terminals()
+        fleet.write_text(original)
+
+
+def test_every_untyped_line_is_on_a_page() -> None:
+    assert UNTYPED - {line for page in PAGES for line in commands_of(page)} == set()
 
 
 @pytest.mark.parametrize("page", PAGES)

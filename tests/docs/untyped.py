@@ -1,0 +1,79 @@
+"""The command lines that tests/docs does not type, by reason. Every other line is typed, or its test fails."""
+
+RUN_ELSEWHERE = {
+    "CI itself runs it.": ("make install", "make check", "make test", "make simulate"),
+    "tests/real/test_installation.py types it, on real clusters and with addresses of this machine.": (
+        "failover rbac --fence --cluster eu-west-a1 | kubectl --context eu-west-a1 apply -f -",
+        "kubectl --context eu-west-a1 config view --minify --flatten --raw > eu-west-a1.yaml",
+        "kubectl --kubeconfig eu-west-a1.yaml config unset users",
+        "kubectl --kubeconfig eu-west-a1.yaml config set users.failover.tokenFile eu-west-a1.token",
+        "kubectl --kubeconfig eu-west-a1.yaml config set-context --current --user failover",
+        (
+            "kubectl --context eu-west-a1 --namespace failover create token failover --duration 720h > "
+            "eu-west-a1.token"
+        ),
+        (
+            "kubectl --kubeconfig eu-west-a1.yaml --namespace failover create token failover --duration 720h > "
+            "eu-west-a1.new && mv eu-west-a1.new eu-west-a1.token"
+        ),
+        "(umask 077; tsig-keygen -a hmac-sha256 failover > tsig.key)",
+        (
+            "openssl req -x509 -newkey rsa:2048 -nodes -days 800 -subj /CN=failover.example.net -addext "
+            "subjectAltName=DNS:failover.example.net -keyout tls.key -out tls.crt"
+        ),
+        (
+            "failover run --state /var/lib/failover --policies /etc/failover --listen 0.0.0.0:7443 --tls-cert "
+            "tls.crt --tls-key tls.key --metrics 127.0.0.1:9464"
+        ),
+        (
+            "failover vantage --name elsewhere --controller https://failover.example.net:7443 --token-file "
+            "elsewhere.token --ca-file ca.pem"
+        ),
+    ),
+}
+RUN_IN_ANOTHER_FORM = {
+    "It starts a lab. tests/lab/test_faults.py runs it with --no-controller.": ("failover lab up",),
+    "It starts a lab. tests/lab/test_scenarios.py runs every scenario with -o json.": (
+        "make demo",
+        "failover lab run failback",
+        "failover lab run SCENARIO",
+    ),
+    "It starts a lab. tests/federation/test_session.py plays the same session.": ("make federation",),
+    "It rewrites tracked files. `make check` runs both generators with --check.": ("make schema",),
+    "It repeats a part of `make test`.": ('make test PYTEST_ARGS="tests/health"',),
+    "It repeats a part of `make simulate`.": ("failover simulate --seeds 1..5",),
+    "It takes seconds. tests/promises/offers.py runs it with -o json.": (
+        "failover simulate --list",
+        "failover simulate --list-faults",
+    ),
+    "It takes seconds. tests/simulation/test_scenarios.py plays the scenario.": (
+        "failover simulate --scenario dyn-2016",
+    ),
+    "It writes into the corpus. tests/cli/test_simulate.py runs it with another file.": (
+        "failover simulate --seed N --shrink --save tests/simulation/corpus/N-word.json",
+    ),
+    "It takes seconds. The same page has the command with names, and that line is typed.": (
+        "failover join CONTEXT --endpoint service/NAMESPACE/NAME",
+        "failover unjoin CLUSTER --gone",
+    ),
+}
+NOT_RUN = {
+    "It starts a further lab.": ("failover lab up --dns route53 --dns clouddns --weights",),
+    "It uses no lab, and computes for seconds. `make simulate` plays the seeds without --log.": (
+        "failover simulate --seed 7 --log",
+        "failover simulate --seed N --log",
+    ),
+    "It uses no lab, and computes for seconds to minutes. tests/disasters plays the short stories.": (
+        "make disasters",
+        "python -m tests.disasters vantage-silent --log",
+        "python -m tests.disasters plain --random 100",
+    ),
+}
+UNTYPED = frozenset(
+    line
+    for group in (RUN_ELSEWHERE, RUN_IN_ANOTHER_FORM, NOT_RUN)
+    for lines in group.values()
+    for line in lines
+)
+SWITCHED = ("failover lab fault region north", "failover lab fault region north --off")
+"""These ask a running `lab up`, as in tests/lab/test_faults.py. The shared lab has none: the reader switches the fault."""
