@@ -33,6 +33,7 @@ NAMES = {
     "vantage/NAME": "vantage/elsewhere",
     "provider/NAME": "provider/alpha",
     "--user NAME": "--user alice",
+    "--seed N": "--seed 7",
     "CLUSTER": "west-1",
     "ZONE": "lab-test",
 }
@@ -80,6 +81,7 @@ class Reader:
         self._environment = {
             **shop.environment,
             "PATH": os.pathsep.join([*programs, os.environ["PATH"]]),
+            "PYTHONPATH": str(ROOT),  # as in a clone, for `python -m tests.…`
             "KUBECONFIG": str(shop.lab.folder / "kubeconfig.yaml"),
         }
         (folder / ".venv").symlink_to(sys.prefix)  # as after `make install`

@@ -41,14 +41,6 @@ RUN_IN_ANOTHER_FORM = {
     "It starts a lab. tests/federation/test_session.py plays the same session.": ("make federation",),
     "It rewrites tracked files. `make check` runs both generators with --check.": ("make schema",),
     "It repeats a part of `make test`.": ('make test PYTEST_ARGS="tests/health"',),
-    "It repeats a part of `make simulate`.": ("failover simulate --seeds 1..5",),
-    "It takes seconds. tests/promises/offers.py runs it with -o json.": (
-        "failover simulate --list",
-        "failover simulate --list-faults",
-    ),
-    "It takes seconds. tests/simulation/test_scenarios.py plays the scenario.": (
-        "failover simulate --scenario dyn-2016",
-    ),
     "It writes into the corpus. tests/cli/test_simulate.py runs it with another file.": (
         "failover simulate --seed N --shrink --save tests/simulation/corpus/N-word.json",
     ),
@@ -59,13 +51,8 @@ RUN_IN_ANOTHER_FORM = {
 }
 NOT_RUN = {
     "It starts a further lab.": ("failover lab up --dns route53 --dns clouddns --weights",),
-    "It uses no lab, and computes for seconds. `make simulate` plays the seeds without --log.": (
-        "failover simulate --seed 7 --log",
-        "failover simulate --seed N --log",
-    ),
-    "It uses no lab, and computes for seconds to minutes. tests/disasters plays the short stories.": (
+    "It uses no lab, and computes for minutes. tests/disasters plays the short stories.": (
         "make disasters",
-        "python -m tests.disasters vantage-silent --log",
         "python -m tests.disasters plain --random 100",
     ),
 }
