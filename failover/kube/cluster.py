@@ -31,9 +31,9 @@ from failover.model.inventory import ClusterInventory, RightProblem, WorkloadSta
 from failover.model.journal import ObjectChange, RaiseFence, ScaleChange
 from failover.model.objects import Contents, Manifest, ObjectRef, ObjectState, OwnedObject, WantedObject
 from failover.model.permit import Permit
-from failover.model.plan import ScaleField
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
+from failover.model.steps import ScaleField
 
 MERGE = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"

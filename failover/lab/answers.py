@@ -9,7 +9,8 @@ from dataclasses import replace
 
 from failover.execution.runs.report import PhaseTimes, RunReport, report
 from failover.model.journal import JournalEntry, Run, StepState
-from failover.model.plan import ChangeRecordsStep, RunKind, ScaleStep
+from failover.model.plan import RunKind
+from failover.model.steps import ChangeRecordsStep, ScaleStep
 
 Answer = tuple[Run, ...]
 """Runs that follow each other, away from the same clusters. None of them changes what another has changed."""

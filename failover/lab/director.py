@@ -28,8 +28,8 @@ from failover.lab.truth import (
 )
 from failover.model.codec import from_plain, to_plain
 from failover.model.journal import JournalEntry, Run
-from failover.model.plan import ChangeRecordsStep
 from failover.model.ports import StoreReader
+from failover.model.steps import ChangeRecordsStep
 from failover.store.reader import NoStore, open_reader
 
 POLL_S = 0.05

@@ -11,10 +11,11 @@ from typing import ClassVar, TypeAlias
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, ClusterName, Epoch, IntentId, RunId, StepId
 from failover.model.objects import ObjectAction, ObjectRef
-from failover.model.plan import Phase, Plan, ScaleField
+from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, ServerAnswer, Verification, ZoneChange
+from failover.model.steps import Phase, ScaleField
 
 
 class RunState(StrEnum):

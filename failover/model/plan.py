@@ -4,15 +4,22 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
-from typing import ClassVar, TypeAlias, TypeGuard
 
 from failover.model.assumption import Assumption
 from failover.model.codec import canonical_json, digest, later
 from failover.model.ids import ApplicationName, ClusterName, Domain, RunId, StepId, ZoneName
 from failover.model.objects import ObjectAction, ObjectRef, Standing
-from failover.model.policy import ZONE_PATIENCE_S, Mode, WorkloadRef
+from failover.model.policy import Mode, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet
+from failover.model.steps import (
+    Phase,
+    ScaleStep,
+    Step,
+    is_change,
+    target_of,
+    worker_of,
+)
 from failover.model.verdict import VerdictKind
 
 PLAN_SCHEMA = 1
@@ -65,193 +72,11 @@ class RunKind(StrEnum):
         return self is RunKind.DEPLOY or self.removes_objects
 
 
-class Phase(StrEnum):
-    """Phases of a run, in the order of the report."""
-
-    DETECT = "detect"
-    DECIDE = "decide"
-    SHED = "shed"
-    CAPACITY = "capacity"
-    DNS_CHANGE = "dns-change"
-    DNS_EFFECTIVE = "dns-effective"
-    RELEASE = "release"
-
-
-class ScaleField(StrEnum):
-    """The number that a step changes: the workload's replicas, or its autoscaler's minReplicas."""
-
-    REPLICAS = "replicas"
-    AUTOSCALER_MIN = "autoscaler-min"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ScaleStep:
-    """Set a workload's replicas in one cluster to an absolute number (I18).
-
-    `before`: the number that the plan was made with. `after`: the number to set. `autoscaler_max`: the `maxReplicas` to
-    set beside `minReplicas`, None: it stays; `autoscaler_max_before`: what it was. `needs`: steps that must be done
-    first. `owner`: the application that owns the workload, if the step is made for another one: it gives up replicas
-    in phase `shed`, and gets them back in a failback.
-    """
-
-    kind: ClassVar[str] = "scale"
-    id: StepId
-    application: ApplicationName
-    phase: Phase
-    cluster: ClusterName
-    workload: WorkloadRef
-    field: ScaleField = ScaleField.REPLICAS
-    before: int
-    after: int
-    autoscaler: str = ""
-    autoscaler_max: int | None = None
-    owner: ApplicationName | None = None
-    needs: tuple[StepId, ...] = ()
-    reason: str = ""
-    autoscaler_max_before: int | None = later(None)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WaitReadyStep:
-    """Wait until enough replicas of the application's workloads are ready.
-
-    `targets`: (cluster, workload, replicas that must be ready there). `share`: percent of their sum that is enough
-    (the floor, I9). After `deadline_s` the run continues as partial. After `patience_s` (0: never) it goes on with what
-    is ready. `soak_s`: so long they must all run their present template, and their clusters' clients be served.
-    """
-
-    kind: ClassVar[str] = "wait-ready"
-    id: StepId
-    application: ApplicationName
-    phase: Phase
-    targets: tuple[tuple[ClusterName, WorkloadRef, int], ...]
-    share: int = 100
-    deadline_s: float = 600.0
-    needs: tuple[StepId, ...] = ()
-    reason: str = ""
-    patience_s: float = later(0.0)
-    soak_s: float = later(0.0)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ChangeRecordsStep:
-    """Change one application's record sets in one zone atomically, then read them back from every name server.
-
-    `traffic_percent`: share of the returning clusters in a staged failback, or None. `adopt`: existing names get our
-    fence and stay unchanged. `patience_s`: how long to wait for a silent provider.
-    """
-
-    kind: ClassVar[str] = "change-records"
-    id: StepId
-    application: ApplicationName
-    phase: Phase
-    zone: ZoneName
-    changes: tuple[RecordChange, ...]
-    traffic_percent: int | None = None
-    needs: tuple[StepId, ...] = ()
-    reason: str = ""
-    adopt: bool = later(False)
-    patience_s: float = later(ZONE_PATIENCE_S)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WaitStep:
-    """Wait `seconds` after the steps in `needs` are done: for an old TTL and a margin (I15), or between stages of a
-    failback.
-    """
-
-    kind: ClassVar[str] = "wait"
-    id: StepId
-    application: ApplicationName
-    phase: Phase
-    seconds: float
-    needs: tuple[StepId, ...] = ()
-    reason: str = ""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProveGoneStep:
-    """For a single writer: wait until the source's API server shows no replica of it any more (I10)."""
-
-    kind: ClassVar[str] = "prove-gone"
-    id: StepId
-    application: ApplicationName
-    phase: Phase
-    cluster: ClusterName
-    workload: WorkloadRef
-    deadline_s: float = 600.0
-    needs: tuple[StepId, ...] = ()
-    reason: str = ""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ObjectStep:
-    """Create or change one object in one cluster by server-side apply, delete it, or let go of it.
-
-    `digest`: of what is applied. `uid`: of the object that is changed, "" to create one where none is. `force`: take
-    fields over from other managers.
-    """
-
-    kind: ClassVar[str] = "object"
-    id: StepId
-    application: ApplicationName
-    phase: Phase
-    cluster: ClusterName
-    object: ObjectRef
-    api_version: str
-    digest: str
-    uid: str = ""
-    force: bool = False
-    needs: tuple[StepId, ...] = ()
-    reason: str = ""
-    action: ObjectAction = later(ObjectAction.APPLY)
-
-
-# The table of steps. The step machine and `may_go` treat a step by the row that it stands in.
-ChangeStep: TypeAlias = ScaleStep | ChangeRecordsStep | ObjectStep
-"""Steps that change something outside: permitted, journaled, sent, and read back after a crash."""
-ConditionStep: TypeAlias = WaitReadyStep | ProveGoneStep
-"""Steps that wait until a condition holds, for `deadline_s` at most."""
-Step: TypeAlias = ChangeStep | ConditionStep | WaitStep
-ClusterStep: TypeAlias = ScaleStep | ProveGoneStep | ObjectStep
-"""Steps of any row that need the API server of one `cluster`."""
-
-
-def target_of(step: Step) -> str:
-    """The cluster or zone that must answer for a step; "" for steps that concern several."""
-    if isinstance(step, ClusterStep):
-        return f"cluster/{step.cluster}"
-    return f"zone/{step.zone}" if isinstance(step, ChangeRecordsStep) else ""
-
-
-def worker_of(step: Step) -> str:
-    """Who carries a step out. A cluster has one worker for its replicas and one for its other objects, a zone one for each
-    application, and all that waits has one.
-    """
-    if isinstance(step, ScaleStep):
-        return f"cluster/{step.cluster}"
-    if isinstance(step, ObjectStep):
-        return f"objects/{step.cluster}"
-    if isinstance(step, ChangeRecordsStep):
-        return f"zone/{step.zone}/{step.application}"
-    return "wait/all"
-
-
 def _grouped(steps: Iterable[Step], key: Callable[[Step], str]) -> Mapping[str, tuple[Step, ...]]:
     found: dict[str, list[Step]] = {}
     for step in steps:
         found.setdefault(key(step), []).append(step)
     return {name: tuple(group) for name, group in found.items()}
-
-
-def is_change(step: Step) -> TypeGuard[ChangeStep]:
-    """The step changes something outside. All others wait."""
-    return isinstance(step, ChangeStep)
-
-
-def is_shed(step: Step) -> TypeGuard[ScaleStep]:
-    """The step takes replicas away from an application of a later tier."""
-    return isinstance(step, ScaleStep) and step.phase is Phase.SHED
 
 
 def takes_back(step: Step, plan: "Plan") -> bool:

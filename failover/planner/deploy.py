@@ -10,9 +10,10 @@ from dataclasses import dataclass, replace
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import WorkloadState
 from failover.model.objects import ClusterObjects, ObjectState, Release, Standing, WantedObject
-from failover.model.plan import ApplicationPlan, ObjectRow, ObjectStep, Phase, Placement, ScaleStep, Step
+from failover.model.plan import ApplicationPlan, ObjectRow, Placement
 from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
 from failover.model.reasons import Refusal
+from failover.model.steps import ObjectStep, Phase, ScaleStep, Step
 from failover.model.text import counted, some
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import Loss, PlacementRequest, Targets, candidates, is_single_writer

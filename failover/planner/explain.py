@@ -4,17 +4,9 @@ from collections.abc import Collection
 
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectAction
-from failover.model.plan import (
-    ApplicationPlan,
-    ChangeRecordsStep,
-    ObjectStep,
-    Phase,
-    Plan,
-    RunKind,
-    ScaleStep,
-    Shed,
-)
+from failover.model.plan import ApplicationPlan, Plan, RunKind, Shed
 from failover.model.policy import Policy
+from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
 from failover.planner.fleet_view import published_values
 
 

@@ -6,12 +6,13 @@ from dataclasses import replace
 from functools import partial
 
 from failover.model.ids import ApplicationName, Domain, DomainKind
-from failover.model.plan import ChangeRecordsStep, ObjectStep, Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
 from failover.model.reasons import Refusal
 from failover.model.resources import Resources
 from failover.model.snapshot import Displacement, Snapshot
+from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.planner.deploy import plan_deploy
 from failover.planner.failback.displaced import displaced
 from failover.planner.failback.failback import plan_failback

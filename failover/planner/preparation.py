@@ -9,11 +9,12 @@ from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.inventory import WorkloadState
-from failover.model.plan import ApplicationPlan, Phase, Placement, Plan, RunKind, ScaleField, ScaleStep, Step
+from failover.model.plan import ApplicationPlan, Placement, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy, Workload
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Prepared, Snapshot
+from failover.model.steps import Phase, ScaleField, ScaleStep, Step
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.losses import is_single_writer
 from failover.planner.relocation import ApplicationSteps

@@ -8,9 +8,10 @@ from dataclasses import dataclass, replace
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
-from failover.model.plan import ApplicationPlan, Phase, Placement, Step
+from failover.model.plan import ApplicationPlan, Placement
 from failover.model.policy import Application, Workload
 from failover.model.reasons import Refusal
+from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import Loss, PlacementRequest, Targets, candidates, is_single_writer
 from failover.planner.placement.adapter import problem_of

@@ -4,9 +4,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
-from failover.model.plan import ApplicationPlan, Placement, RunKind, ScaleStep, Step
+from failover.model.plan import ApplicationPlan, Placement, RunKind
 from failover.model.policy import Application, OnShortage, Writers
 from failover.model.reasons import Refusal
+from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.intermittent import only_if_carried
 from failover.planner.losses import PlacementRequest, Targets

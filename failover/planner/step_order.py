@@ -7,8 +7,9 @@ from dataclasses import dataclass, replace
 from math import ceil
 
 from failover.model.ids import ClusterName, StepId
-from failover.model.plan import Phase, RunKind, Shed, Step
+from failover.model.plan import RunKind, Shed
 from failover.model.policy import Application, OnShortage, TrafficOrder, WorkloadRef
+from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import patience_s, ready_before_clients_move
 from failover.planner.losses import PlacementRequest

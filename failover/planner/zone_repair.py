@@ -10,9 +10,10 @@ from dataclasses import dataclass, replace
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.owned_names import not_adopted
-from failover.model.plan import ApplicationPlan, ChangeRecordsStep, Plan, RunKind
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, DNSName
 from failover.model.records import RecordChange, RecordSet
+from failover.model.steps import ChangeRecordsStep
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.record_changes import current_set, is_ours, zone_unreadable
 from failover.planner.steps.assumptions import assumptions_of

@@ -15,7 +15,8 @@ from failover.lab.presets import make_lab
 from failover.lab.processes import LabProcesses
 from failover.model.codec import from_plain
 from failover.model.journal import JournalEntry, Run, StepState
-from failover.model.plan import ChangeRecordsStep, Phase, RunKind
+from failover.model.plan import RunKind
+from failover.model.steps import ChangeRecordsStep, Phase
 from failover.store.reader import NoStore, open_reader
 from tests.benchmarks.figures import Figure
 

@@ -27,8 +27,9 @@ from failover.model.journal import (
     RunState,
     StepDone,
 )
-from failover.model.plan import ChangeRecordsStep, Phase, Plan, RunKind
+from failover.model.plan import Plan, RunKind
 from failover.model.records import RecordChange, RecordSet, RecordType, ServerAnswer, Verification, ZoneState
+from failover.model.steps import ChangeRecordsStep, Phase
 from failover.policy import load_directory
 from failover.store.sqlite import SQLiteStore
 from tests.dnszones.worlds import APEX, CloudDNSWorld, Route53World

@@ -10,8 +10,9 @@ from failover.lab.virtual import run_virtual
 from failover.model.errors import Refused
 from failover.model.guard_settings import GuardSettings
 from failover.model.journal import Run, RunState
-from failover.model.plan import RunKind, ScaleStep
+from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule, Workload, Writers
+from failover.model.steps import ScaleStep
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.execution.test_crash_properties import DATABASE
 from tests.support.policies import NAME, WEB, policy

@@ -12,8 +12,8 @@ import pytest
 from failover.lab.virtual import run_virtual
 from failover.model.errors import Throttled, Unavailable
 from failover.model.journal import IntentRecorded, RunState, ScaleChange, StepState
-from failover.model.plan import WaitReadyStep
 from failover.model.policy import PlacementRule, WorkloadRef
+from failover.model.steps import WaitReadyStep
 from failover.model.verdict import VerdictKind
 from tests.support.drains import (
     LEDGER,

@@ -6,9 +6,9 @@ from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas
 from failover.model.journal import Run, RunState, StepState
 from failover.model.observation import Outcome
-from failover.model.plan import ChangeRecordsStep, Phase, ScaleStep
 from failover.model.policy import OnShortage
 from failover.model.records import RecordSet, RecordType
+from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep
 from failover.model.verdict import VerdictKind
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs

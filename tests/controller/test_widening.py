@@ -5,7 +5,8 @@ from typing import Any
 
 from failover.lab.virtual import run_virtual
 from failover.model.journal import RunWidened, StepState
-from failover.model.plan import Plan, WaitReadyStep
+from failover.model.plan import Plan
+from failover.model.steps import WaitReadyStep
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.twin_fleet import TwinFleet
 

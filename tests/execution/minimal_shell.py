@@ -42,7 +42,7 @@ from failover.model.journal import (
     fence_of,
 )
 from failover.model.permit import Permit
-from failover.model.plan import ChangeRecordsStep, Plan, ProveGoneStep, ScaleStep, WaitReadyStep
+from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import (
     FenceRecord,
@@ -52,6 +52,7 @@ from failover.model.records import (
     Verification,
     ZoneChange,
 )
+from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleStep, WaitReadyStep
 from failover.model.time import Now
 from tests.execution.worlds import NOW, WALL
 

@@ -34,8 +34,9 @@ from failover.model.journal import (
     StepDone,
     StepFailed,
 )
-from failover.model.plan import ChangeRecordsStep, Plan, RunKind, ScaleField, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep
 from failover.model.verdict import VerdictKind
 from tests.execution.worlds import (
     ALL_WELL,

@@ -31,10 +31,11 @@ from failover.model.journal import (
 )
 from failover.model.objects import ObjectAction, ObjectRef, OwnedObject
 from failover.model.permit import Permit
-from failover.model.plan import ChangeRecordsStep, ObjectStep, Phase, Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import Writers
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType
+from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
 from failover.model.verdict import Freeze, Judgement, VerdictKind, WarmUp
 from tests.execution.minimal_shell import TinyShell, TinyWorld
 from tests.execution.worlds import (

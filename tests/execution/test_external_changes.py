@@ -5,8 +5,8 @@ from dataclasses import replace
 from failover.execution.runs.external_changes import SetBack, set_back
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
-from failover.model.plan import Phase, ScaleField, ScaleStep
 from failover.model.policy import WorkloadRef
+from failover.model.steps import Phase, ScaleField, ScaleStep
 
 WEB = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")
 GROWN = ScaleStep(

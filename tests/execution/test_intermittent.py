@@ -13,8 +13,9 @@ from failover.execution.runs.fold import fold
 from failover.model.ids import RunId, VantageName
 from failover.model.journal import RunOpened
 from failover.model.observation import Outcome, Signal
-from failover.model.plan import Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage
+from failover.model.steps import ScaleStep
 from failover.model.verdict import Evidence, IntermittentFailure, Judgement
 from tests.execution.worlds import (
     ALL_WELL,

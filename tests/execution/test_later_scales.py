@@ -10,8 +10,8 @@ import pytest
 from failover.execution.runs.external_changes import with_later_scales
 from failover.model.ids import RunId
 from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
-from failover.model.plan import ScaleField, ScaleStep
 from failover.model.policy import WorkloadRef
+from failover.model.steps import ScaleField, ScaleStep
 from tests.execution.test_stopped_writers import START
 from tests.execution.worlds import NOW, SOUTH, WALL
 from tests.support.policies import WEB

@@ -23,9 +23,9 @@ from failover.model.journal import (
     StepDone,
     StepFailed,
 )
-from failover.model.plan import ChangeRecordsStep
 from failover.model.reasons import Refusal
 from failover.model.records import ServerAnswer, Verification
+from failover.model.steps import ChangeRecordsStep
 from tests.execution.test_crash_properties import STORIES, shell, world_of
 from tests.execution.worlds import WALL, ZONE, evacuation, journal
 

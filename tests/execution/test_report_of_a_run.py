@@ -19,9 +19,9 @@ from failover.model.journal import (
     RunState,
     StepDone,
 )
-from failover.model.plan import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.reasons import Refusal
 from failover.model.records import ServerAnswer, Verification
+from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from tests.execution import test_step_machine as machine
 from tests.execution.test_step_machine import told
 from tests.execution.worlds import WALL, ZONE, evacuation, journal

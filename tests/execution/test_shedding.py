@@ -12,8 +12,9 @@ from failover.execution.runs.fold import fold
 from failover.execution.runs.reservations import busy_applications, reservations
 from failover.model.ids import ApplicationName, RunId
 from failover.model.journal import RunOpened
-from failover.model.plan import Plan, RunKind, ScaleStep, is_shed
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import Mode, OnShortage, Policy, Writers
+from failover.model.steps import ScaleStep, is_shed
 from tests.execution.worlds import journal, situation
 from tests.planner.fleet import EAST, World, ref
 from tests.planner.test_together import batch, crowded

@@ -34,8 +34,8 @@ from failover.model.journal import (
     StepDone,
     StepFailed,
 )
-from failover.model.plan import ChangeRecordsStep, Phase, ScaleStep, Step, WaitReadyStep, worker_of
 from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, Step, WaitReadyStep, worker_of
 from tests.execution.test_crash_properties import STORIES, shell, world_of
 from tests.execution.worlds import WALL, evacuation, journal
 

@@ -36,8 +36,9 @@ from failover.model.journal import (
     StepFailed,
     StepState,
 )
-from failover.model.plan import ChangeRecordsStep, RunKind, ScaleStep, WaitReadyStep, WaitStep
+from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep, WaitStep
 from tests.execution.minimal_shell import TinyShell, TinyWorld
 from tests.execution.worlds import ALL_WELL, NORTH, WALL, Seen, evacuation, journal, situation
 

@@ -21,8 +21,8 @@ from failover.model.journal import (
     StepDone,
     StepFailed,
 )
-from failover.model.plan import ProveGoneStep, ScaleStep
 from failover.model.reasons import Refusal
+from failover.model.steps import ProveGoneStep, ScaleStep
 from tests.execution.test_crash_properties import DATABASE, STORIES, shell, world_of
 from tests.execution.worlds import NORTH, SHOP, WALL, journal
 

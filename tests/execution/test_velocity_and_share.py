@@ -11,9 +11,10 @@ from failover.execution.runs.invariants import violations
 from failover.model.guard_settings import GuardSettings
 from failover.model.journal import AbortRequested, JournalEntry, RunState
 from failover.model.permit import Permit
-from failover.model.plan import Plan, ProveGoneStep, RunKind
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.reasons import Refusal
+from failover.model.steps import ProveGoneStep
 from tests.execution.minimal_shell import Crash, TinyShell, TinyWorld
 from tests.execution.test_crash_properties import DATABASE, with_single_writer, world_of
 from tests.execution.test_permits import PERSON, code, scale

@@ -27,9 +27,9 @@ from failover.model.ids import ClusterName, Epoch, IntentId
 from failover.model.inventory import Autoscaler
 from failover.model.journal import ScaleChange
 from failover.model.permit import Permit
-from failover.model.plan import ScaleField
 from failover.model.policy import ClusterAccess, WorkloadRef
 from failover.model.ports import Cluster
+from failover.model.steps import ScaleField
 from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import policy
 

@@ -27,8 +27,8 @@ from failover.model.errors import (
 )
 from failover.model.ids import Epoch
 from failover.model.journal import RaiseFence, ScaleChange
-from failover.model.plan import ScaleField
 from failover.model.resources import Resources, places_on
+from failover.model.steps import ScaleField
 from tests.kube.places import WEB, permit
 from tests.kube.servers import (
     CLOSES,

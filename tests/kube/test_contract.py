@@ -16,8 +16,8 @@ from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rej
 from failover.model.ids import Epoch
 from failover.model.inventory import WaitCause, WaitingReplicas, WorkloadState
 from failover.model.journal import RaiseFence
-from failover.model.plan import ScaleField
 from failover.model.resources import places_on
+from failover.model.steps import ScaleField
 from tests.kube.places import GHOST, WEB, Place, change, fence_read, permit, ready, the_real_one
 from tests.servers.kubernetes.controlplane import ControlPlane
 from tests.support.policies import policy

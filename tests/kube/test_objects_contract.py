@@ -16,7 +16,7 @@ from failover.model.errors import Conflict, FencedOff, Rejected
 from failover.model.inventory import WorkloadState
 from failover.model.journal import ObjectChange, ScaleChange
 from failover.model.objects import Contents, FieldConflict, ObjectAction, ObjectState, OwnedObject
-from failover.model.plan import ScaleField
+from failover.model.steps import ScaleField
 from tests.kube.object_places import (
     SHOP,
     WIDGETS,

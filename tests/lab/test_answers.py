@@ -5,7 +5,8 @@ from dataclasses import replace
 from failover.lab.answers import joined, report_answer, the_answer
 from failover.model.ids import RunId
 from failover.model.journal import Run
-from failover.model.plan import ChangeRecordsStep, RunKind, ScaleStep
+from failover.model.plan import RunKind
+from failover.model.steps import ChangeRecordsStep, ScaleStep
 from tests.execution.test_report import a_whole_run, folded
 
 ENTRIES = a_whole_run()

@@ -6,8 +6,8 @@ from fractions import Fraction
 import pytest
 
 from failover.model.ids import VantageName
-from failover.model.plan import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.policy import OnShortage, Publish
+from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind, Vote, VoteView
 from failover.planner.harm import ready_before_clients_move
 from tests.planner.fleet import (

@@ -15,7 +15,8 @@ from failover.model.objects import (
     WantedObject,
     object_of,
 )
-from failover.model.plan import ObjectStep, Phase, Plan, RunKind, ScaleStep, WaitReadyStep
+from failover.model.plan import Plan, RunKind
+from failover.model.steps import ObjectStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.planner.objects.standing import without_settled
 from tests.planner.fleet import NOW, REQUESTS, THREE, World, left_out, ref, state, totals

@@ -3,8 +3,9 @@
 import pytest
 
 from failover.model.inventory import Demand
-from failover.model.plan import ChangeRecordsStep, Phase, RunKind, ScaleStep, WaitReadyStep
+from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, TrafficOrder
+from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from tests.planner.fleet import (
     EAST,

@@ -4,9 +4,10 @@ import itertools
 from dataclasses import replace
 
 from failover.model.inventory import Autoscaler
-from failover.model.plan import ChangeRecordsStep, Phase, Plan, RunKind, ScaleStep, WaitStep
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import Publish
 from failover.model.records import RecordType
+from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitStep
 from failover.model.verdict import VerdictKind
 from tests.planner.fleet import (
     NORTH,

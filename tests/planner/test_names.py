@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from failover.model.ids import ApplicationName, Domain, DomainKind, Epoch, RunId, ZoneName
 from failover.model.parts import in_parts
-from failover.model.plan import ChangeRecordsStep, Plan, RunKind
+from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Policy
 from failover.model.records import (
@@ -21,6 +21,7 @@ from failover.model.records import (
     ZoneState,
 )
 from failover.model.snapshot import Displacement, Snapshot
+from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from failover.planner import plan
 from failover.planner.steps.widen import widen

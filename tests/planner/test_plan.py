@@ -6,7 +6,8 @@ from dataclasses import replace
 from failover.model.assumption import AssumptionKind
 from failover.model.codec import from_plain
 from failover.model.inventory import Demand
-from failover.model.plan import ChangeRecordsStep, Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
+from failover.model.steps import ChangeRecordsStep, ScaleStep
 from failover.model.verdict import VerdictKind
 from failover.planner import blast_radius, check_assumptions, explain_placement, plan, what_if, widen
 from tests.planner.fleet import (

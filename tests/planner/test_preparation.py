@@ -6,10 +6,11 @@ import pytest
 
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.inventory import Autoscaler, Demand
-from failover.model.plan import Plan, RunKind, ScaleField, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import OnShortage
 from failover.model.snapshot import Prepared, PreparedReplicas
+from failover.model.steps import ScaleField, ScaleStep
 from failover.model.verdict import VerdictKind
 from failover.planner import end_preparation
 from failover.planner import plan as make_plan

@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from failover.model.plan import ChangeRecordsStep, RunKind
+from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, Publish
 from failover.model.records import RecordType
+from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from tests.planner.fleet import (
     World,

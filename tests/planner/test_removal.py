@@ -5,8 +5,9 @@ from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import ClusterObjects, ObjectAction, ObjectRef, ObjectState, OwnedObject, Standing
-from failover.model.plan import ObjectStep, Plan, RunKind
+from failover.model.plan import Plan, RunKind
 from failover.model.snapshot import Needed
+from failover.model.steps import ObjectStep
 from failover.model.verdict import VerdictKind
 from tests.planner.fleet import THREE, World, ref, state
 from tests.planner.test_deploy import ALL, SHOP, WEB, look, order_of, there

@@ -10,9 +10,10 @@ from hypothesis import strategies as st
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import StepId
 from failover.model.inventory import Autoscaler
-from failover.model.plan import Plan, ProveGoneStep, RunKind, ScaleField, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.step_share import movable, running
+from failover.model.steps import ProveGoneStep, ScaleField, ScaleStep
 from failover.model.verdict import VerdictKind
 from failover.planner import plan, widen
 from tests.planner.fleet import World, application, domain, ref, state, totals, workload

@@ -4,8 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from failover.model.plan import Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import Writers
+from failover.model.steps import ScaleStep
 from failover.model.verdict import VerdictKind
 from tests.planner.fleet import (
     EAST,

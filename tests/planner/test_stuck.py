@@ -6,9 +6,10 @@ import pytest
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import Autoscaler, Demand, WaitCause, WaitingReplicas
-from failover.model.plan import Phase, Plan, ScaleStep, WaitReadyStep
+from failover.model.plan import Plan
 from failover.model.policy import OnShortage
 from failover.model.resources import Resources
+from failover.model.steps import Phase, ScaleStep, WaitReadyStep
 from failover.planner.stuck import patience_s
 from tests.planner.fleet import NOW, World, application, entry, ref, state, totals
 

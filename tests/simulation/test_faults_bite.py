@@ -15,8 +15,8 @@ from failover.model.ids import Epoch, IntentId
 from failover.model.journal import RaiseFence, ScaleChange
 from failover.model.observation import Outcome, Signal
 from failover.model.permit import Permit
-from failover.model.plan import ScaleField
 from failover.model.resources import places_on
+from failover.model.steps import ScaleField
 from tests.simulation.worlds import begin, in_a_world, outcomes, ready
 
 # -- workloads and the room for them ---------------------------------------------------------------------------------------

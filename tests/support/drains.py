@@ -10,9 +10,9 @@ from typing import Any
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import Run, StepState
-from failover.model.plan import WaitStep
 from failover.model.policy import FenceMode, PlacementRule, Workload, WorkloadRef
 from failover.model.records import RecordSet, RecordType
+from failover.model.steps import WaitStep
 from failover.model.verdict import VerdictKind
 from tests.support.policies import NAME, WEB, policy
 from tests.support.twin_fleet import TwinFleet

@@ -31,11 +31,12 @@ from failover.execution.runs.reservations import changed_applications
 from failover.model.errors import Refused, StoreError
 from failover.model.ids import ApplicationName, Domain, DomainKind, RunId, ZoneName
 from failover.model.journal import Entry, Run, RunOpened, RunWidened, StepState
-from failover.model.plan import Plan, RunKind, ScaleStep, takes_back
+from failover.model.plan import Plan, RunKind, takes_back
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Mode
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
+from failover.model.steps import ScaleStep
 from failover.model.verdict import Verdict
 from failover.planner import plan as make_plan
 from failover.planner import widen

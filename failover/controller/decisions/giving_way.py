@@ -10,7 +10,8 @@ from failover.execution.runs.reservations import busy_applications
 from failover.execution.runs.step_gate import gives_way
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import AbortRequested, Run, StepState
-from failover.model.plan import Plan, RunKind, ScaleStep, WaitReadyStep
+from failover.model.plan import Plan, RunKind
+from failover.model.steps import ScaleStep, WaitReadyStep
 from failover.model.verdict import Judgement, SignalState
 
 PLANNED = (

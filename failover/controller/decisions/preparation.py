@@ -20,9 +20,10 @@ from failover.execution.runs.prepared import prepared_replicas
 from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName, Domain, DomainKind, RegionName
 from failover.model.journal import AbortRequested, Entry, Run
-from failover.model.plan import Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import ClusterEntry, Mode
+from failover.model.steps import ScaleStep
 from failover.model.verdict import Judgement, Verdict
 from failover.planner import end_preparation
 from failover.planner import plan as make_plan

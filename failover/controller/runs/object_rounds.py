@@ -12,8 +12,8 @@ from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Entry, Intent, ObjectChange, Run, StepFailed
-from failover.model.plan import ObjectStep
 from failover.model.reasons import Refusal
+from failover.model.steps import ObjectStep
 
 ANSWER_MAX_S = 30.0
 """How long a cluster may take to answer what the subclasses send."""

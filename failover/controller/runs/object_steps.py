@@ -10,8 +10,9 @@ from failover.controller.state.secret_bodies import body_of
 from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Entry, Intent, ObjectChange, Run, StepFailed
 from failover.model.objects import ObjectRef, ObjectState, WantedObject
-from failover.model.plan import ObjectStep, RunKind
+from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.steps import ObjectStep
 
 
 class ObjectSteps(ObjectRounds):

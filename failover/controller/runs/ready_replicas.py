@@ -19,8 +19,8 @@ from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.journal import Run
-from failover.model.plan import Step
 from failover.model.policy import WorkloadRef
+from failover.model.steps import Step
 
 VALID_S = 5.0
 """How long a removal may rely on a reading, counted from the request to the last byte of the removal (I9, I10)."""

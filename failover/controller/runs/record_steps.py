@@ -32,7 +32,7 @@ from failover.model.journal import (
     fence_of,
 )
 from failover.model.owned_names import not_adopted
-from failover.model.plan import ChangeRecordsStep, RunKind
+from failover.model.plan import RunKind
 from failover.model.ports import DNSZone
 from failover.model.reasons import Refusal
 from failover.model.records import (
@@ -45,6 +45,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
+from failover.model.steps import ChangeRecordsStep
 
 VERIFY_EVERY_S = 0.1
 VERIFY_DEADLINE_S = 120.0

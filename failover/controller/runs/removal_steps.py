@@ -10,7 +10,7 @@ from failover.model.deletion import outlasts_others
 from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Entry, Intent, ObjectChange, Run, StepDone
 from failover.model.objects import ObjectAction, ObjectState, OwnedObject
-from failover.model.plan import ObjectStep
+from failover.model.steps import ObjectStep
 
 
 class RemovalSteps(ObjectRounds):

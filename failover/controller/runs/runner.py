@@ -33,7 +33,8 @@ from failover.model.errors import StoreError
 from failover.model.ids import RunId
 from failover.model.journal import Run, RunClosed, RunState, RunWidened, StepDone, StepFailed
 from failover.model.objects import ObjectAction
-from failover.model.plan import ChangeRecordsStep, ConditionStep, ObjectStep, RunKind, ScaleStep, worker_of
+from failover.model.plan import RunKind
+from failover.model.steps import ChangeRecordsStep, ConditionStep, ObjectStep, ScaleStep, worker_of
 
 IDLE_S = 0.5
 DEFECT_S = 10.0

@@ -17,8 +17,9 @@ from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
 from failover.model.journal import Entry, Intent, Run, ScaleChange, StepFailed
-from failover.model.plan import Phase, ScaleField, ScaleStep, is_shed, takes_back
+from failover.model.plan import takes_back
 from failover.model.reasons import Refusal
+from failover.model.steps import Phase, ScaleField, ScaleStep, is_shed
 
 RETRY_READ_S = 0.5
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from failover.execution.runs.step_gate import wait_began
 from failover.model.journal import Run, StepProgress, StepState
-from failover.model.plan import (
+from failover.model.steps import (
     ChangeRecordsStep,
     ObjectStep,
     ProveGoneStep,

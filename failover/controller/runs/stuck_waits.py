@@ -4,9 +4,9 @@ from failover.controller.state.context import Context
 from failover.model.ids import ClusterName
 from failover.model.inventory import WaitingReplicas
 from failover.model.journal import Run
-from failover.model.plan import WaitReadyStep
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
+from failover.model.steps import WaitReadyStep
 from failover.planner.stuck import quoted, replicas_in, stuck_by_inventory
 
 Row = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]

@@ -17,7 +17,9 @@ from failover.execution.runs.step_gate import wait_began
 from failover.execution.runs.step_machine import Observe
 from failover.model.ids import ClusterName, RunId, StepId
 from failover.model.journal import Run, StepDone, StepFailed
-from failover.model.plan import (
+from failover.model.policy import WorkloadRef
+from failover.model.reasons import Refusal
+from failover.model.steps import (
     ChangeRecordsStep,
     ConditionStep,
     ProveGoneStep,
@@ -25,8 +27,6 @@ from failover.model.plan import (
     Step,
     WaitReadyStep,
 )
-from failover.model.policy import WorkloadRef
-from failover.model.reasons import Refusal
 
 POLL_S = 0.2
 PATIENCE_S = 0.5

@@ -28,11 +28,12 @@ from failover.model.expiry import expiry
 from failover.model.ids import ApplicationName, ClusterName, Subject, VantageName
 from failover.model.inventory import WorkloadState
 from failover.model.journal import Run, RunState
-from failover.model.plan import Plan, RunKind, ScaleStep
+from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, Mode, Policy, VantageEntry, WorkloadRef, Zone
 from failover.model.reasons import Problem, Refusal
 from failover.model.records import OwnedName
 from failover.model.snapshot import Displacement, PreparedReplicas
+from failover.model.steps import ScaleStep
 from failover.model.time import Now
 from failover.model.verdict import Alert, Judgement, Verdict
 from failover.planner import Survivability

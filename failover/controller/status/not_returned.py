@@ -5,8 +5,8 @@ from typing import Any
 
 from failover.controller.state.run_history import RunHistory
 from failover.model.ids import ApplicationName, ClusterName, Subject
-from failover.model.plan import ChangeRecordsStep
 from failover.model.policy import Policy
+from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import Judgement
 
 

@@ -8,9 +8,7 @@ from failover.execution.runs.step_gate import is_stopping, may_begin
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, RunState, StepState
-from failover.model.plan import (
-    is_change,
-)
+from failover.model.steps import is_change
 
 if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
     from failover.controller.state.observed import ObservedFleet

@@ -21,10 +21,11 @@ from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.shed_rules import plan_sheds
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.ids import ApplicationName, RunId
-from failover.model.plan import ApplicationPlan, ChangeRecordsStep, Plan, RunKind, ScaleStep, Step
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode, OnShortage
 from failover.model.reasons import Refusal
 from failover.model.step_share import movable, running
+from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
 from failover.planner.intermittent import only_if_carried
 from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.shed import renumber_shed_steps

@@ -14,8 +14,9 @@ from failover.model.dns_names import absolute_name
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject
 from failover.model.observation import Signal
-from failover.model.plan import ChangeRecordsStep, Plan, RunKind, ScaleStep, WaitReadyStep
+from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.verdict import Evidence, IntermittentFailure, SignalView, Verdict, VerdictKind, Vote
 
 LATELY_S = 120.0

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 
 from failover.model.ids import ApplicationName, ZoneName
 from failover.model.journal import EffectRecorded, Run
-from failover.model.plan import ChangeRecordsStep
 from failover.model.records import FenceRecord, OwnedName, RecordChange
+from failover.model.steps import ChangeRecordsStep
 
 
 def owned_by(run: Run, event: EffectRecorded) -> frozenset[OwnedName]:

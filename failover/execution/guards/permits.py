@@ -25,8 +25,8 @@ from failover.model.journal import (
     StepState,
 )
 from failover.model.permit import Permit
-from failover.model.plan import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 
 HALTING = frozenset(
     {

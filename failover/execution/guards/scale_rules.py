@@ -9,18 +9,11 @@ from failover.execution.guards.rules import refuse
 from failover.execution.guards.shed_rules import shed_refusals
 from failover.model.ids import ClusterName
 from failover.model.journal import Intent, Run, ScaleChange, StepState
-from failover.model.plan import (
-    ChangeRecordsStep,
-    Phase,
-    ProveGoneStep,
-    ScaleStep,
-    WaitReadyStep,
-    is_shed,
-    takes_back,
-)
+from failover.model.plan import takes_back
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.step_share import movable, running
+from failover.model.steps import ChangeRecordsStep, Phase, ProveGoneStep, ScaleStep, WaitReadyStep, is_shed
 from failover.model.verdict import SignalState, VerdictKind
 
 

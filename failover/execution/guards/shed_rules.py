@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.model.ids import ApplicationName
-from failover.model.plan import ApplicationPlan, Plan, ScaleStep, is_shed
+from failover.model.plan import ApplicationPlan, Plan
 from failover.model.policy import Application, Mode, OnShortage
 from failover.model.reasons import Refusal
+from failover.model.steps import ScaleStep, is_shed
 
 
 def plan_sheds(

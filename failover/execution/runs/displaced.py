@@ -11,18 +11,11 @@ from failover.execution.runs.fold import AUTOMATION, touched
 from failover.execution.runs.step_gate import starts_again
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, StepId
 from failover.model.journal import Run, RunState, StepState
-from failover.model.plan import (
-    ChangeRecordsStep,
-    Placement,
-    Plan,
-    RunKind,
-    ScaleStep,
-    WaitReadyStep,
-    counts_on,
-)
+from failover.model.plan import Placement, Plan, RunKind, counts_on
 from failover.model.policy import Fleet, WorkloadRef
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
+from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 
 MOVING = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 

@@ -12,8 +12,8 @@ from datetime import datetime, timedelta
 from failover.model.ids import ClusterName, RunId
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
-from failover.model.plan import ScaleField, ScaleStep
 from failover.model.policy import WorkloadRef
+from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
 
 OURS = "failover-e"

@@ -28,7 +28,7 @@ from failover.model.journal import (
     StepProgress,
     StepState,
 )
-from failover.model.plan import ChangeRecordsStep, ScaleStep, Step
+from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
 
 AUTOMATION = "automation"
 AFTERWARDS = (EffectRecorded, StepDone, ResolversAsked)

@@ -21,7 +21,7 @@ from failover.model.journal import (
     StepDone,
     StepState,
 )
-from failover.model.plan import ChangeRecordsStep
+from failover.model.steps import ChangeRecordsStep
 
 
 def violations(entries: Iterable[JournalEntry]) -> tuple[str, ...]:

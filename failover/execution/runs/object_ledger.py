@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from failover.model.ids import ClusterName
 from failover.model.journal import EffectRecorded, ObjectChange, Run, StepDone
 from failover.model.objects import ObjectAction, ObjectRef, OwnedObject
-from failover.model.plan import ObjectStep
+from failover.model.steps import ObjectStep
 
 
 @dataclass(slots=True)

@@ -5,9 +5,9 @@ from collections.abc import Iterable, Sequence
 from failover.execution.runs.displaced import Surplus, added_by, landed, moved_later, returned_from, surplus
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.journal import Run, StepState
-from failover.model.plan import ScaleField, ScaleStep
 from failover.model.policy import WorkloadRef
 from failover.model.snapshot import Prepared, PreparedReplicas
+from failover.model.steps import ScaleField, ScaleStep
 
 Place = tuple[ClusterName, WorkloadRef]
 

@@ -23,8 +23,8 @@ from failover.model.journal import (
     StepFailed,
     StepState,
 )
-from failover.model.plan import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.records import ServerAnswer
+from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

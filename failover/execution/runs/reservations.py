@@ -6,9 +6,10 @@ from failover.execution.runs.fold import touched
 from failover.execution.runs.step_gate import is_stopping, unfinished_applications
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import Run, StepState
-from failover.model.plan import Plan, ScaleStep
+from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.snapshot import Reservation
+from failover.model.steps import ScaleStep
 
 
 def changed_applications(plan: Plan) -> frozenset[ApplicationName]:

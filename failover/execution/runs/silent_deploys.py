@@ -4,7 +4,8 @@ from collections.abc import Iterable
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import Run, RunState, StepState
-from failover.model.plan import ObjectStep, RunKind
+from failover.model.plan import RunKind
+from failover.model.steps import ObjectStep
 
 SILENT = frozenset({"target-silent", "target-lost", "outcome-unknown"})
 """The failure codes of a step whose cluster no longer answers."""

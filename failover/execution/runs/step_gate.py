@@ -13,19 +13,19 @@ from typing import TypeGuard
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import Run, RunState, StepProgress, StepState
-from failover.model.plan import (
+from failover.model.plan import Plan
+from failover.model.reasons import Refusal
+from failover.model.steps import (
     ChangeRecordsStep,
     ClusterStep,
     ConditionStep,
     Phase,
-    Plan,
     ProveGoneStep,
     ScaleStep,
     Step,
     WaitStep,
     target_of,
 )
-from failover.model.reasons import Refusal
 
 WAITING = frozenset(
     {"aborted", "velocity", "add-before-remove", "capacity-floor", "control-plane", "dead-endpoint"}

@@ -11,16 +11,9 @@ from typing import TypeAlias
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.step_gate import NONE_BLOCKED, Blocked, May, is_stopping, may_go
 from failover.model.journal import AbortRequested, Run, RunState, StepState
-from failover.model.plan import (
-    ChangeRecordsStep,
-    ChangeStep,
-    ConditionStep,
-    RunKind,
-    Step,
-    WaitStep,
-    is_change,
-)
+from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep, is_change
 
 BACK_OFF_FIRST_S = 0.25
 BACK_OFF_MAX_S = 15.0

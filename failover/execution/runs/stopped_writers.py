@@ -7,8 +7,9 @@ from failover.execution.runs.fold import touched
 from failover.execution.runs.step_gate import RESTART, lost_clusters, starts_again
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import EffectResult, Run, StepProgress, StepState
-from failover.model.plan import ApplicationPlan, Phase, Placement, Plan, ScaleField, ScaleStep
+from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
+from failover.model.steps import Phase, ScaleField, ScaleStep
 
 
 def with_restarts(run: Run) -> Plan | None:

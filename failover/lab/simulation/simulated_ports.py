@@ -16,10 +16,10 @@ from failover.model.journal import Entry, JournalEntry, ObjectChange, RaiseFence
 from failover.model.objects import ObjectState, OwnedObject, WantedObject
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult
 from failover.model.permit import Permit
-from failover.model.plan import ScaleField
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Lease
 from failover.model.records import RecordSet, ServerAnswer, ZoneChange, ZoneState
+from failover.model.steps import ScaleField
 
 from . import trace
 from .controller_processes import ControllerProcess

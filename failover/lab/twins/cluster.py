@@ -36,10 +36,10 @@ from failover.model.inventory import (
 from failover.model.journal import ObjectChange, RaiseFence, ScaleChange
 from failover.model.objects import Contents, Manifest, ObjectRef, ObjectState, OwnedObject, WantedObject
 from failover.model.permit import Permit
-from failover.model.plan import ScaleField
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.resources import CPU, total
+from failover.model.steps import ScaleField
 
 T = TypeVar("T")
 

@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import Autoscaler, WorkloadState
-from failover.model.plan import ChangeRecordsStep, ScaleField, ScaleStep, is_shed
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.snapshot import Displacement
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, is_shed
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
 

@@ -1,10 +1,11 @@
 """Plans the failback of one application: original clusters grow, clients return in stages, then substitutes shrink."""
 
 from failover.model.ids import StepId
-from failover.model.plan import ApplicationPlan, Phase, Placement, Step
+from failover.model.plan import ApplicationPlan, Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Displacement
+from failover.model.steps import Phase, Step
 from failover.planner.failback.displaced import WorkloadFailback, deserted, emptied, plan_workload_failback
 from failover.planner.failback.restore_shed import ShedRestoration, regain_steps, restore_shed_replicas
 from failover.planner.fleet_view import FleetView

@@ -5,10 +5,11 @@ from typing import TypeGuard
 
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
-from failover.model.plan import ScaleStep, Shed, Step, is_shed
+from failover.model.plan import Shed
 from failover.model.policy import Application, WorkloadRef
 from failover.model.resources import NOTHING, Resources, minus, places_on, total
 from failover.model.snapshot import Displacement
+from failover.model.steps import ScaleStep, Step, is_shed
 from failover.planner.failback.displaced import WorkloadFailback
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.free_capacity import FreeCapacity

@@ -10,10 +10,11 @@ from dataclasses import dataclass, field, replace
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
 from failover.model.objects import ClusterObjects, Release, Standing, WantedObject
-from failover.model.plan import ApplicationPlan, ObjectRow, ObjectStep, RunKind, ScaleStep, Step
+from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import WorkloadRef
 from failover.model.snapshot import Snapshot
+from failover.model.steps import ObjectStep, ScaleStep, Step
 from failover.model.text import some
 from failover.planner.objects.object_steps import in_order, needed_by_replicas, object_step
 from failover.planner.objects.standing import rows_of

@@ -6,8 +6,9 @@ from itertools import groupby
 
 from failover.model.ids import ApplicationName, StepId
 from failover.model.objects import WantedObject, object_of
-from failover.model.plan import ObjectRow, ObjectStep, Phase
+from failover.model.plan import ObjectRow
 from failover.model.policy import WorkloadRef
+from failover.model.steps import ObjectStep, Phase
 
 LANES = 32
 """Objects of one stage are changed side by side in so many lanes. So a step names few others, however many come before it."""

@@ -11,9 +11,10 @@ from failover.model.deletion import holds_data, outlasts_others
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.objects import ClusterObjects, ObjectAction, ObjectState, OwnedObject, Standing
-from failover.model.plan import ApplicationPlan, ObjectRow, ObjectStep, Phase, RunKind
+from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
+from failover.model.steps import ObjectStep, Phase
 from failover.model.text import counted, some
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.object_steps import LANES, backwards

@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.objects import Release
-from failover.model.plan import ObjectStep, WaitReadyStep
 from failover.model.policy import Application, WorkloadRef
+from failover.model.steps import ObjectStep, WaitReadyStep
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import Builder
 

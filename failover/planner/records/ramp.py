@@ -12,11 +12,11 @@ from typing import TypeAlias
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.owned_names import not_adopted
-from failover.model.plan import ChangeRecordsStep
 from failover.model.policy import Application, DNSName
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.snapshot import Displacement
+from failover.model.steps import ChangeRecordsStep
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.record_changes import (
     WHOLE,

@@ -6,20 +6,20 @@ from failover.model.assumption import Assumption, AssumptionKind
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
-from failover.model.plan import (
+from failover.model.plan import Plan
+from failover.model.policy import Policy
+from failover.model.reasons import Refusal
+from failover.model.records import RecordSet
+from failover.model.snapshot import Snapshot
+from failover.model.steps import (
     ChangeRecordsStep,
     ObjectStep,
-    Plan,
     ProveGoneStep,
     ScaleField,
     ScaleStep,
     Step,
     WaitReadyStep,
 )
-from failover.model.policy import Policy
-from failover.model.reasons import Refusal
-from failover.model.records import RecordSet
-from failover.model.snapshot import Snapshot
 
 ABSENT = "absent"
 UNREAD = "unknown"

@@ -8,19 +8,19 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
 from failover.model.inventory import WorkloadState
 from failover.model.parts import in_parts
-from failover.model.plan import (
+from failover.model.plan import Shed
+from failover.model.policy import WorkloadRef
+from failover.model.records import CAPABILITIES, RecordChange
+from failover.model.steps import (
     ChangeRecordsStep,
     Phase,
     ProveGoneStep,
     ScaleField,
     ScaleStep,
-    Shed,
     Step,
     WaitReadyStep,
     WaitStep,
 )
-from failover.model.policy import WorkloadRef
-from failover.model.records import CAPABILITIES, RecordChange
 from failover.planner.fleet_view import FleetView
 
 WAIT_MARGIN_S = 5.0

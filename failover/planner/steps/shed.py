@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from failover.model.ids import ClusterName, StepId
-from failover.model.plan import Step, is_shed
 from failover.model.policy import WorkloadRef
+from failover.model.steps import Step, is_shed
 
 
 def renumber_shed_steps(steps: Iterable[Step]) -> tuple[Step, ...]:

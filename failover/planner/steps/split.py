@@ -6,8 +6,8 @@ The last step of a chain keeps the original id, so steps that need it wait for t
 from dataclasses import replace
 
 from failover.model.ids import StepId
-from failover.model.plan import ScaleStep, Step
 from failover.model.step_share import movable, running
+from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.relocation import ApplicationSteps
 

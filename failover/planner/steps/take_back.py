@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import WorkloadState
-from failover.model.plan import Phase, ScaleStep, Step
 from failover.model.policy import WorkloadRef
+from failover.model.steps import Phase, ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import PlacementRequest
 from failover.planner.steps.builder import Builder

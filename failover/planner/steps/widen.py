@@ -4,18 +4,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from failover.model.ids import ClusterName, StepId, ZoneName
-from failover.model.plan import (
-    ApplicationPlan,
-    ChangeRecordsStep,
-    Placement,
-    Plan,
-    ScaleField,
-    ScaleStep,
-    Step,
-)
+from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
 from failover.model.step_share import movable, running
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
 from failover.planner.steps.split import chain
 
 Scaled = tuple[ClusterName, WorkloadRef, ScaleField]

@@ -24,9 +24,9 @@ from failover.model.errors import StaleEpoch, StoreUnavailable
 from failover.model.ids import IntentId
 from failover.model.journal import JournalEntry, RunState, StepDone, StepProgress, StepState
 from failover.model.observation import Outcome, Signal
-from failover.model.plan import ScaleField
 from failover.model.policy import Policy, Timing
 from failover.model.records import RecordSet, RecordType, Verification
+from failover.model.steps import ScaleField
 from failover.model.verdict import SignalState, Vote
 
 Patch = tuple[Any, str, Any]

@@ -16,7 +16,8 @@ from failover.execution.runs import step_gate
 from failover.lab.simulation.fleet import build_policy
 from failover.model.errors import PolicyError
 from failover.model.journal import StepDone, StepState
-from failover.model.plan import ChangeRecordsStep, RunKind, WaitReadyStep
+from failover.model.plan import RunKind
+from failover.model.steps import ChangeRecordsStep, WaitReadyStep
 from failover.planner import losses, planning, relocation
 from failover.planner.failback import failback
 from failover.planner.placement import adapter, free_capacity

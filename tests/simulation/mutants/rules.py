@@ -13,8 +13,8 @@ from failover.controller.runs import scale_steps
 from failover.execution.guards import evidence, permits, record_rules, scale_rules
 from failover.execution.guards.rules import refuse
 from failover.health import detector, quorum
-from failover.model.plan import ChangeRecordsStep
 from failover.model.records import RecordChange, RecordSet, RecordType
+from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import SignalView, Vote
 from failover.planner import plan as make_plan
 

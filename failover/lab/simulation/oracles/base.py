@@ -18,7 +18,8 @@ from failover.model.journal import (
     RunWidened,
 )
 from failover.model.observation import Outcome, Signal
-from failover.model.plan import Plan, RunKind, Step
+from failover.model.plan import Plan, RunKind
+from failover.model.steps import Step
 
 FAILURES = frozenset(
     {

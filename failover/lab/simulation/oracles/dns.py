@@ -5,8 +5,9 @@ from failover.lab.simulation.fleet import TTL_S
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.zone import TwinNameServer
 from failover.model.journal import StepDone
-from failover.model.plan import ChangeRecordsStep, Phase, RunKind
+from failover.model.plan import RunKind
 from failover.model.records import RecordSet, RecordType
+from failover.model.steps import ChangeRecordsStep, Phase
 
 from .base import DECISION_DELAY_S, Oracle, Runs
 

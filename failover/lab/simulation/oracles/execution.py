@@ -18,7 +18,8 @@ from failover.model.journal import (
     StepDone,
     StepFailed,
 )
-from failover.model.plan import ChangeRecordsStep, RunKind, ScaleField, ScaleStep, takes_back
+from failover.model.plan import RunKind, takes_back
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep
 
 from .base import DECISION_DELAY_S, Oracle, Runs
 from .unfinished_runs import may_stay_open

@@ -12,7 +12,8 @@ from failover.model.codec import canonical_json
 from failover.model.ids import ClusterName
 from failover.model.journal import StepDone
 from failover.model.objects import ObjectRef
-from failover.model.plan import ObjectStep, RunKind, WaitReadyStep
+from failover.model.plan import RunKind
+from failover.model.steps import ObjectStep, WaitReadyStep
 
 from .base import Oracle, Runs
 

@@ -12,7 +12,8 @@ from failover.model.journal import (
     RunResumed,
     RunWidened,
 )
-from failover.model.plan import RunKind, ScaleStep
+from failover.model.plan import RunKind
+from failover.model.steps import ScaleStep
 
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
 

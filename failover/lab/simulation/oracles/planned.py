@@ -8,9 +8,10 @@ from failover.lab.simulation.fleet import BOOKS, MAIN_WORKLOADS, WEB
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.journal import IntentRecorded, RunOpened, ScaleChange
-from failover.model.plan import ApplicationPlan, Phase, RunKind, counts_on
+from failover.model.plan import ApplicationPlan, RunKind, counts_on
 from failover.model.policy import WorkloadRef
 from failover.model.resources import CPU
+from failover.model.steps import Phase
 
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun, found_after_crash
 

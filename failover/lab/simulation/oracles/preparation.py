@@ -4,7 +4,8 @@ from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BOOKS
 from failover.lab.simulation.world import PACE, SimulatedWorld
 from failover.model.journal import RunClosed, RunOpened
-from failover.model.plan import ObjectStep, RunKind, ScaleStep
+from failover.model.plan import RunKind
+from failover.model.steps import ObjectStep, ScaleStep
 
 from .base import UNPLANNED, Oracle, Runs, TrackedRun
 

@@ -10,8 +10,9 @@ from failover.lab.simulation.fleet import API, BOOKS, MAIN_WORKLOADS, REPLICAS, 
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.journal import RunOpened, StepDone
-from failover.model.plan import Phase, RunKind, ScaleStep, Step, WaitReadyStep
+from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, WorkloadRef
+from failover.model.steps import Phase, ScaleStep, Step, WaitReadyStep
 
 from .base import DECISION_DELAY_S, UNPLANNED, Oracle, Runs, TrackedRun
 
