@@ -1,6 +1,10 @@
 """A few of the disasters, in seconds of CPU. `make disasters` plays all of them."""
 
+import re
+import subprocess
+import sys
 from functools import cache
+from pathlib import Path
 
 import pytest
 
@@ -38,3 +42,17 @@ def test_the_same_number_draws_the_same_case() -> None:
     assert draw(7) == draw(7) != draw(8)
     number, first = next((n, case) for n in range(7, 27) if (case := play_case(n)) is not None)
     assert first == play_case(number)
+
+
+def test_the_command_reports_a_story_and_random_cases() -> None:
+    done = subprocess.run(
+        [sys.executable, "-m", "tests.disasters", "plain", "--random", "4", "--processes", "1"],
+        cwd=Path(__file__).parents[2],
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
+    assert done.returncode == 0, done
+    assert "1 of 1 disasters are met" in done.stdout
+    assert re.search(r"[1-4] random pairs and triples: the median regret is \d+ s", done.stdout)

@@ -40,7 +40,8 @@ NAMES = {
 """The lab's names for the placeholders of all pages."""
 PATIENCE_S = 120.0
 WATCH_S = 2.5
-_CODE = re.compile(r"^```(\w*)\n(.*?)^```$|`([^`\n]+)`", re.M | re.S)
+_CODE = re.compile(r"^```(\w*)\n(.*?)^```$|`([^`\n]+(?:\n[^`\n]+)?)`", re.M | re.S)
+"""A fenced block, or code in a sentence, which may go on in the next line."""
 _PLACEHOLDER = re.compile(r"(^|/)[A-Z]+($|[/.-])")
 """Such as RUN or vantage/NAME, but not the option -A."""
 _EXAMPLE = re.compile(r"\bexample\.(com|net|org)\b|\b(192\.0\.2|198\.51\.100|203\.0\.113|0\.0\.0)\.\d")
@@ -53,8 +54,8 @@ def commands_of(page: str) -> Iterator[str]:
     for language, block, code in _CODE.findall(written):
         if language == "sh":
             yield from filter(None, (re.sub(r"(^|\s+)# .*", "", line) for line in block.splitlines()))
-        elif code.startswith("failover ") and parse(code) is not None:
-            yield code
+        elif (line := " ".join(code.split())).startswith("failover ") and parse(line) is not None:
+            yield line
 
 
 def parse(line: str) -> dict[str, Any] | None:

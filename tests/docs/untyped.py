@@ -1,6 +1,11 @@
 """The command lines that tests/docs does not type, by reason. Every other line is typed, or its test fails."""
 
+TWO_PROVIDERS = (
+    "failover lab up --dns route53 --dns clouddns --weights",
+    "failover lab fault dns-provider route53 --set down=true",
+)
 RUN_ELSEWHERE = {
+    "It needs a lab with other DNS providers. tests/lab/test_faults.py types it.": TWO_PROVIDERS,
     "CI itself runs it.": ("make install", "make check", "make test", "make simulate"),
     "tests/real/test_installation.py types it, on real clusters and with addresses of this machine.": (
         "failover rbac --fence --cluster eu-west-a1 | kubectl --context eu-west-a1 apply -f -",
@@ -48,19 +53,13 @@ RUN_IN_ANOTHER_FORM = {
         "failover join CONTEXT --endpoint service/NAMESPACE/NAME",
         "failover unjoin CLUSTER --gone",
     ),
-}
-NOT_RUN = {
-    "It starts a further lab.": ("failover lab up --dns route53 --dns clouddns --weights",),
-    "It uses no lab, and computes for minutes. tests/disasters plays the short stories.": (
+    "It computes for minutes. tests/disasters/test_disasters.py runs it with one story and a few random cases.": (
         "make disasters",
         "python -m tests.disasters plain --random 100",
     ),
 }
 UNTYPED = frozenset(
-    line
-    for group in (RUN_ELSEWHERE, RUN_IN_ANOTHER_FORM, NOT_RUN)
-    for lines in group.values()
-    for line in lines
+    line for group in (RUN_ELSEWHERE, RUN_IN_ANOTHER_FORM) for lines in group.values() for line in lines
 )
 SWITCHED = ("failover lab fault region north", "failover lab fault region north --off")
 """These ask a running `lab up`, as in tests/lab/test_faults.py. The shared lab has none: the reader switches the fault."""

@@ -1,5 +1,6 @@
 """Faults that a person switches in a running lab: what they name is what happens, and nothing that they type ends the lab."""
 
+import re
 import signal
 import socket
 import subprocess
@@ -14,6 +15,7 @@ from failover.lab.faults import FAULTS, switch
 from failover.lab.presets import make_lab
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.truth import answers, workloads
+from tests.docs.untyped import TWO_PROVIDERS
 
 
 @pytest.fixture(scope="module")
@@ -148,18 +150,22 @@ def failover(folder: Path, *arguments: str) -> "subprocess.CompletedProcess[str]
     )
 
 
-def test_nothing_that_is_typed_ends_the_lab_and_nothing_is_left_for_the_next(tmp_path: Path) -> None:
-    folder = tmp_path / "failover-lab"
-    folder.mkdir()
-    (folder / "fault.request").write_text('{"id": 1, "kind": "region", "target": "north", "on": true}')
-    up = subprocess.Popen(
-        [sys.executable, "-m", "failover", "lab", "up", "--no-controller"],
-        cwd=tmp_path,
+def start(folder: Path, *arguments: str) -> "subprocess.Popen[str]":
+    return subprocess.Popen(
+        [sys.executable, "-m", "failover", *arguments],
+        cwd=folder,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
     )
+
+
+def test_nothing_that_is_typed_ends_the_lab_and_nothing_is_left_for_the_next(tmp_path: Path) -> None:
+    folder = tmp_path / "failover-lab"
+    folder.mkdir()
+    (folder / "fault.request").write_text('{"id": 1, "kind": "region", "target": "north", "on": true}')
+    up = start(tmp_path, "lab", "up", "--no-controller")
     try:
         assert up.stdout is not None
         assert up.stdout.readline().startswith("export")
@@ -180,3 +186,21 @@ def test_nothing_that_is_typed_ends_the_lab_and_nothing_is_left_for_the_next(tmp
     done = failover(tmp_path, "lab", "fault", "region", "north")
     assert done.returncode == 64
     assert "no lab runs in" in done.stderr
+
+
+def test_the_zone_of_a_provider_that_is_down_is_unknown_and_not_empty(tmp_path: Path) -> None:
+    lab_up, fault = (line.split()[1:] for line in TWO_PROVIDERS)
+    up = start(tmp_path, *lab_up)
+    try:
+        assert up.stdout is not None
+        assert up.stdout.readline().startswith("export")
+        assert failover(tmp_path, *fault).returncode == 0
+        done = failover(
+            tmp_path / "failover-lab", "dns", "status", "--policies", "policies", "--state", "state"
+        )
+    finally:
+        up.send_signal(signal.SIGINT)
+        up.communicate(timeout=120)
+    assert done.returncode == 3, done
+    assert re.search(r"route53 +lab\.test\. +unknown +unknown .* cannot be changed", done.stdout), done.stdout
+    assert re.search(r"clouddns +lab\.test\. +2 +0 of 2 .* ok", done.stdout), done.stdout
