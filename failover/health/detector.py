@@ -25,7 +25,7 @@ from failover.model.observation import Signal
 from failover.model.time import Now
 from failover.model.verdict import Judgement, Verdict, VerdictKind
 
-WELL_AGAIN = 0.5
+RECOVERY_FRACTION = 0.5
 """A subject stays DEGRADED until its error share falls below this fraction of the objective's limit."""
 
 
@@ -246,7 +246,7 @@ def _breached(round_: _Round, before: History | None, data: Tally) -> bool:
     """Did too many probes miss the objective? A DEGRADED subject must come well below the limit to recover."""
     limit = round_.layout.policy.fleet.timing.objective.errors_percent
     if before is not None and before.kind is VerdictKind.DEGRADED:
-        return data.lingering_percent > limit * WELL_AGAIN
+        return data.lingering_percent > limit * RECOVERY_FRACTION
     return data.missed_percent > limit
 
 

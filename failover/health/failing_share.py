@@ -60,8 +60,8 @@ def note_probe(
 ) -> FailingShare | None:
     """The share with one more probe; None while no probe of the last ten minutes failed, as for most clusters.
 
-    `began`: the first probe of the series; all between it and the first failure were answered. `after_success`: so was the
-    previous one.
+    `began`: the first probe of the series; all between it and the first failure were answered.
+    `after_success`: the previous probe succeeded.
     """
     failed = observation.outcome.counts_as_failure
     if known is None and not failed:

@@ -29,7 +29,7 @@ class Sight(Struct, frozen=True):
 
     `counts`: its probes may be counted at all. `fresh`: its latest probe is recent. `failing`: that probe is a failure that counts.
     `missed` of `samples`: recent data-plane probes that failed or were slow and were followed by a success. `going_on`: failures
-    of the current row, too few for a "down" vote.
+    of the current streak, too few for a "down" vote.
     """
 
     seat: Seat

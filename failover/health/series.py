@@ -1,6 +1,6 @@
 """Counts one vantage's consecutive successes and failures of one probe, and derives its vote: up, down or unknown.
 
-Old and repeated observations change nothing (boot id and sequence). A `local` fault neither extends nor breaks a row. After a
+Old and repeated observations change nothing (boot id and sequence). A `local` fault neither extends nor ends a streak. After a
 gap longer than the evidence limit the count starts again, because what came before proves nothing (I1). The first "up" needs
 `rise` successes like every other; warm-up (I7) takes as long.
 """
@@ -25,7 +25,7 @@ class Series(Struct, frozen=True):
 
     `boot_id`, `sequence`: of the newest observation taken in. `definition`: hash of the probe that it comes from.
     `heard_mono`: newest of any outcome, `measured_mono`: newest that counts (`latest`); `failures`, `successes`:
-    consecutive. `first_failure`, `down_since`: first and `fall`-th failure of the present row. `last_success`: newest
+    consecutive. `first_failure`, `down_since`: first and `fall`-th failure of the present streak. `last_success`: newest
     ever; `broken_at`: first failure after it. `up`: `rise` successes came and not `fall` failures since; `up_ended`:
     when it last ceased to be so. `seen`, `counted`: observations, and those that count, since warm-up `warm_up_id` began.
     `began`: the first sample that counts since a gap; `bad`: those within the objective's window that missed it.
@@ -96,7 +96,7 @@ def extend(
     """The series with one more observation, or the same one where the observation is not newer.
 
     `excused`: the vantage suspects itself, so its failure counts as `local`; its success is one all the same.
-    Boots are told apart before this is called: another boot id here is a newer one.
+    The caller drops observations from older boots, so a different boot id is a newer one.
     """
     if series is None or series.definition != observation.definition:
         series = Series(boot_id=observation.boot_id, definition=observation.definition)
@@ -110,8 +110,8 @@ def extend(
     since_cause = measured_mono >= warm_since_mono
     changes: dict[str, Any] = {}
     if counts:
-        row = _success if outcome is Outcome.OK else _failure
-        changes = row(series, measured_mono, timing)
+        streak = _success if outcome is Outcome.OK else _failure
+        changes = streak(series, measured_mono, timing)
         changes |= _objective(series, observation, measured_mono, timing)
         changes["latest"], changes["measured_mono"] = observation, measured_mono
         if series.failing is not None or outcome is not Outcome.OK:
@@ -163,7 +163,7 @@ def _objective(
     bad = tuple(at for at in series.bad if at > measured_mono - objective.window_s)
     if missed:
         return {"began": began, "bad": (*bad, measured_mono)}
-    # A row of failures that gave a "down" vote was an outage and is not counted as an error share afterwards.
+    # A streak of failures that gave a "down" vote was an outage and is not counted as an error share afterwards.
     outage = min(len(bad), series.failures) if series.failures >= timing.fall else 0
     return {"began": began, "bad": bad[: len(bad) - outage]}
 

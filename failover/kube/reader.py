@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 PAGE = 500
 PAGE_BYTES = 8 * 1024 * 1024
-RESTARTS_MAX = 3
+INVENTORY_ATTEMPTS_MAX = 3
 METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=1,application/json"
 SINGLE_GETS_MAX = 3
 METRICS_PATH = "/apis/metrics.k8s.io/v1beta1/nodes"
@@ -81,7 +81,7 @@ class Reader:
         query: str = "",
         accept: str = "",
     ) -> None:
-        """Give each page of a list to `take`, one in a turn of the event loop. `accept`: another format than whole objects.
+        """Give each page of a list to `take`, one page per iteration of the event loop. `accept`: another format than whole objects.
 
         Raises Unavailable if the list expires before its end: a part is never taken for the whole (I1).
         """
@@ -139,11 +139,11 @@ class Reader:
         self, name: ClusterName, workloads: Sequence[WorkloadRef], now: Now
     ) -> ClusterInventory:
         """A complete inventory. If a list expires before its end, reading starts again, a few times."""
-        for attempt in range(RESTARTS_MAX):
+        for attempt in range(INVENTORY_ATTEMPTS_MAX):
             try:
                 return await self._inventory(name, workloads, now)
             except ListExpired:
-                if attempt == RESTARTS_MAX - 1:
+                if attempt == INVENTORY_ATTEMPTS_MAX - 1:
                     raise
         raise AssertionError("unreachable")
 

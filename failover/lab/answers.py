@@ -1,7 +1,7 @@
 """Joins the runs that together answer one loss.
 
-What cannot go in the first run follows in another, such as the names of a zone whose provider is down. How many runs that
-takes depends on the moment; that everything changes once does not.
+What cannot go in the first run follows in another, such as the names of a zone whose provider is down. The number of runs
+depends on timing, but each workload and record set changes only once.
 """
 
 from collections.abc import Iterable, Sequence
@@ -25,7 +25,7 @@ def joined(runs: Sequence[Run]) -> list[Answer]:
     """All runs in order, those that together answer one loss as one answer; any other run stands alone."""
     answers: list[Answer] = []
     for run in runs:
-        if answers and _goes_on(answers[-1], run):
+        if answers and _continues_answer(answers[-1], run):
             answers[-1] = (*answers[-1], run)
         else:
             answers.append((run,))
@@ -64,7 +64,7 @@ def _either(first: float | None, later: float | None) -> float | None:
     return later if first is None else first
 
 
-def _goes_on(answer: Answer, run: Run) -> bool:
+def _continues_answer(answer: Answer, run: Run) -> bool:
     """The run does the rest of this answer."""
     before = answer[-1].plan
     same_loss = before.run_kind.answers_loss and run.plan.run_kind.answers_loss

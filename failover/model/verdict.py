@@ -129,7 +129,7 @@ class Verdict:
 
     @property
     def reached(self) -> bool:
-        """At least one vantage outside has reached it just now, and none failed to: one witness acquits."""
+        """At least one outside vantage votes up, and none votes down."""
         votes = {view.vote for view in self.data.votes}
         return Vote.UP in votes and Vote.DOWN not in votes
 
@@ -144,7 +144,8 @@ class IntermittentFailure:
     """A cluster that failed for much of the last ten minutes, again and again: it flaps, or a part of its requests fails.
 
     `percent`: of that time. `seen_by`: the vantages outside that saw it, at least a quorum; none saw it serve well.
-    `evidence`: the latest failure that each of them saw. `ending`: it fails less than what would open a run.
+    `evidence`: the latest failure that each of them saw.
+    `ending`: no cluster of its region still meets the threshold that starts a run.
     """
 
     cluster: ClusterName
@@ -200,7 +201,7 @@ class Alert:
 class Judgement:
     """Result of `health.judge`: all verdicts, and the reasons why automation must wait.
 
-    `intermittent`: clusters that no verdict convicts, because each success acquits them, and that fail all the same.
+    `intermittent`: clusters that fail often, but succeed in between, so that no down verdict lasts.
     """
 
     verdicts: tuple[Verdict, ...]

@@ -1,4 +1,4 @@
-"""Plans what may begin before a loss is confirmed, and its return: replicas that are added elsewhere, and nothing else.
+"""Plans extra replicas in other clusters before a loss is confirmed, and their removal after a false alarm.
 
 A preparation is the part of the following evacuation that takes nothing away: it uses free room only, sheds nothing, starts
 no single writer and changes no name.
@@ -74,7 +74,7 @@ def _with_needs_among(steps: Iterable[ScaleStep]) -> tuple[Step, ...]:
     return tuple(replace(step, needs=tuple(need for need in step.needs if need in known)) for step in steps)
 
 
-# -- the return --------------------------------------------------------------------------------------------------------
+# -- after a false alarm -----------------------------------------------------------------------------------------------
 
 
 def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[RunId, Plan]]) -> Plan:
@@ -88,7 +88,7 @@ def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[Run
     fleet = view_fleet(snapshot, policy, request)
     names = {prepared.application for prepared in snapshot.prepared.values()}
     parts = [
-        within_share(fleet, _return_of(fleet, application))
+        within_share(fleet, _take_back_steps(fleet, application))
         for application in policy.applications
         if application.name in names
     ]
@@ -109,18 +109,18 @@ def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[Run
     )
 
 
-def _return_of(fleet: FleetView, application: Application) -> ApplicationSteps:
+def _take_back_steps(fleet: FleetView, application: Application) -> ApplicationSteps:
     build = Builder(application=application.name)
     steps: list[Step] = []
     rows: list[Placement] = []
-    shut: set[ClusterName] = set()
+    unreachable: set[ClusterName] = set()
     for workload in application.workloads:
         for cluster, state in _states(fleet, workload):
             prepared = fleet.snapshot.prepared.get((cluster, workload.ref))
             after = state.wanted
             if prepared is not None and prepared.application == application.name:
                 if not (fleet.control_is_up(cluster) and fleet.fresh(cluster)):
-                    shut.add(cluster)
+                    unreachable.add(cluster)
                     continue
                 found = _shrink(build, cluster, state, prepared)
                 steps += found
@@ -137,7 +137,7 @@ def _return_of(fleet: FleetView, application: Application) -> ApplicationSteps:
                 )
             )
     needed = (fleet.demands.get((application.name, workload.ref)) for workload in application.workloads)
-    refusal = _unreachable(application.name, shut) if shut else None
+    refusal = _unreachable(application.name, unreachable) if unreachable else None
     plan = ApplicationPlan(
         application=application.name,
         mode=application.mode,
@@ -178,8 +178,8 @@ def _shrink(
                 reason="restores the autoscaler's minimum; it then shrinks with the load",
             )
         )
-    owned = autoscaler is not None and raised is not None and prepared.before > 0
-    if not owned and state.wanted >= prepared.after:
+    autoscaler_will_shrink = autoscaler is not None and raised is not None and prepared.before > 0
+    if not autoscaler_will_shrink and state.wanted >= prepared.after:
         steps.append(
             build.scale(
                 cluster,
@@ -194,8 +194,8 @@ def _shrink(
     return tuple(steps)
 
 
-def _unreachable(application: ApplicationName, shut: Iterable[ClusterName]) -> Refusal:
-    names = ", ".join(sorted(shut))
+def _unreachable(application: ApplicationName, clusters: Iterable[ClusterName]) -> Refusal:
+    names = ", ".join(sorted(clusters))
     return Refusal(
         code="control-plane",
         sentence=f"{names} cannot be changed now, so the replicas prepared there stay",

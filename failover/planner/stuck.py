@@ -9,9 +9,9 @@ from failover.model.policy import Application, ClusterEntry, Policy, Workload, W
 from failover.planner.fleet_view import FleetView
 
 NO_NODE_S, NO_NODE_ON_DEMAND_S = 30.0, 300.0
-"""How long a replica may lack a node. The second where nodes are made on demand: one takes minutes."""
+"""How long a replica may lack a node. `NO_NODE_ON_DEMAND_S` applies where nodes are created on demand, which takes minutes."""
 
-STARTS_KEPT = 2.0
+START_TIME_FACTOR = 2.0
 """A replica may take this many times its workload's longest recent start."""
 
 Seen = tuple[WorkloadState, float]
@@ -102,12 +102,12 @@ def patience_s(
     if longest_start_s is None:
         return state.progress_deadline_s
     # One that starts normally is never given up before one that fails.
-    usual = max(STARTS_KEPT * longest_start_s, application.moves_on_after_s)
+    usual = max(START_TIME_FACTOR * longest_start_s, application.moves_on_after_s)
     return min(usual, state.progress_deadline_s)
 
 
 def _at_most(replicas: int, rows: Iterable[WaitingReplicas]) -> tuple[WaitingReplicas, ...]:
-    """The rows, as far as so many replicas are missing: some may have become ready since the pods were read."""
+    """Trims the rows to at most `replicas` in total: some may have become ready since the pods were read."""
     kept = []
     for row in rows:
         if replicas <= 0:

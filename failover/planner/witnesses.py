@@ -1,7 +1,8 @@
 """Which vantages would see the loss of a region now.
 
 A quorum of the configured vantages must see it, and only those outside the region count (I3). A vantage that is cordoned, silent,
-or cut off still counts towards the quorum, so a few of them make a loss invisible.
+or cut off still counts among the configured ones. The number of votes needed does not drop, so a few such vantages make a loss
+invisible.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -42,7 +43,7 @@ class Witnesses:
 def blind_vantages(
     fleet: Fleet, judgement: Judgement, cordoned: Collection[VantageName], now: Now
 ) -> BlindVantages:
-    """By the votes behind the latest verdicts. A vantage that nothing is known against is taken to see."""
+    """By the votes behind the latest verdicts. A vantage is assumed to see a region unless there is evidence that it does not."""
     away = dict.fromkeys(judgement.suspect_vantages, "distrusts itself") | dict.fromkeys(cordoned, CORDONED)
     found: dict[RegionName, dict[VantageName, str]] = {region: {} for region in fleet.regions()}
     if judgement.warm_up is None:

@@ -1,4 +1,7 @@
-"""Clusters whose API servers answer no strangers take replicas and are steered away from; the controller's look moves nothing."""
+"""Clusters whose API servers reject anonymous probes still receive replicas, and lose their clients when they fail.
+
+Revoking the controller's credentials starts no run.
+"""
 
 from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
@@ -49,7 +52,7 @@ def test_the_loss_of_one_moves_its_clients_and_leaves_it_alone() -> None:
     run_virtual(story())
 
 
-def test_a_controller_that_reads_nothing_any_more_moves_nothing() -> None:
+def test_revoked_credentials_start_no_run() -> None:
     async def story() -> None:
         fleet = await with_anonymous_access_off()
         for name in HIDDEN:

@@ -54,7 +54,7 @@ def test_a_cluster_that_a_deploy_fills_is_not_compared_all_the_time(compared: Co
     run_virtual(story())
 
 
-def test_who_starts_what_they_have_just_seen_waits_for_no_second_look(compared: Counter[ClusterName]) -> None:
+def test_starting_a_fresh_plan_does_not_compare_objects_again(compared: Counter[ClusterName]) -> None:
     async def story() -> None:
         site = await a_site()
         shown = await site.command(verb="plan")

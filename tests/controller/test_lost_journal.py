@@ -1,4 +1,7 @@
-"""The ledger of objects: kept for readers, and found again by labels where the journal was lost."""
+"""The controller stores a list of the objects that it owns.
+
+If the journal is lost, it recognises them by their labels and offers to adopt them.
+"""
 
 import json
 

@@ -1,4 +1,4 @@
-"""A cluster that takes connections and gives no answer costs ten seconds a question. A person in an outage does not wait for it again."""
+"""Each request to a hung cluster times out after ten seconds, so commands skip a cluster that has just timed out."""
 
 from typing import Any
 

@@ -7,7 +7,7 @@ from statistics import fmean
 from failover.lab.simulation.lost_requests import Second
 
 TOLERANCE = 0.01
-"""A share of lost requests that nobody is woken up for."""
+"""Clients count as served while their share of lost requests is within this of the lowest possible."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -16,7 +16,7 @@ class Harm:
 
     * `served_after_s`: seconds until clients were served as well as they could be, for good. None: never.
     * `lost`, `least`: share of all requests that failed, and what it would be under an operator who knows the truth.
-    * `regret_s`: the difference, in seconds of the clients that failed at the worst moment.
+    * `regret_s`: the avoidable losses (`lost` minus `least`), as seconds of outage at the peak failure rate.
     """
 
     served_after_s: float | None

@@ -331,10 +331,10 @@ async def test_weights_are_kept_where_there_are_any_and_refused_where_not(world:
 
 
 @pytest.mark.parametrize("known", ["by the writer", "by a reader"])
-async def test_a_server_that_has_yet_to_pass_through_another_change_does_not_serve_the_one_after(
+async def test_a_lagging_server_is_not_verified_by_a_matching_old_answer(
     lagging: LaggingWorld, known: str
 ) -> None:
-    """There and back: a lagging server still gives what is wanted, and will give the other for a while."""
+    """After a change from A to B and back, a lagging server that still answers A is not up to date: it answers B next."""
     zone, who = lagging.open(), Writer()
     home, away = record("shop", EAST), record("shop", WEST)
     first = await create(zone, home)

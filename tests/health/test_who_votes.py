@@ -121,7 +121,7 @@ def test_local_faults_are_not_region_faults() -> None:
     assert "only local faults recently" in {vote.reason for vote in votes}
 
 
-def test_a_quorum_is_not_of_those_that_answer() -> None:
+def test_silent_vantages_do_not_lower_the_quorum() -> None:
     """Two vantages are left and both say down: two of five are not a quorum."""
     world = World().warm()
     world.silence("north", "south", "east")

@@ -19,6 +19,7 @@ def contract_plane(kubernetes_tier: None, tmp_path_factory: pytest.TempPathFacto
 
 @pytest.fixture(params=["twin", "simulated", "lab", "real"])
 async def place(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Place]:
+    """The cluster under test: each contract test runs once against each of the four kinds."""
     if request.param == "real":
         maker = the_real_one(request.getfixturevalue("contract_plane"), tmp_path)
     else:

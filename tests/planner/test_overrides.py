@@ -57,7 +57,7 @@ def test_without_any_target_a_person_moves_the_names_alone() -> None:
     assert made.after_records()[0].values == (address("east"), address("north"))
 
 
-def test_an_override_that_nothing_needs_is_not_among_those_that_were() -> None:
+def test_an_unused_override_is_not_reported_as_used() -> None:
     made = World().lose("west", by_person=True, overrides=("cordoned", "single-writer"))
     assert made.overrides == ("cordoned", "single-writer")
     assert made.overridden == ()

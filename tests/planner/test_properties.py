@@ -30,7 +30,7 @@ from tests.planner.fleet import (
 )
 
 NAMES = ("center", "east", "north", "south", "west")
-OTHERS = [
+SURVIVOR_VERDICTS = [
     *[VerdictKind.HEALTHY] * 8,
     VerdictKind.CONTROL_PLANE_DOWN,
     VerdictKind.DATA_PLANE_DOWN,
@@ -48,7 +48,7 @@ class Scene:
         return plan(self.world.snapshot, self.world.policy, self.request)
 
 
-def _looks(draw: Any, workload_names: list[str]) -> list[WorkloadState]:
+def _draw_workload_states(draw: Any, workload_names: list[str]) -> list[WorkloadState]:
     """What is seen of every workload in one cluster: some do not exist there, and some are not ready."""
     states = []
     for name in workload_names:
@@ -66,7 +66,7 @@ def scenes(draw: Any) -> Scene:
         entries=[entry(name) for name in NAMES], record_sets=[], applications=[], inventories={}, verdicts={}
     )
     for name in NAMES:
-        kind = draw(st.sampled_from(OTHERS))
+        kind = draw(st.sampled_from(SURVIVOR_VERDICTS))
         if name in sources:
             kind = {
                 RunKind.EVACUATION: VerdictKind.DOWN,
@@ -115,7 +115,7 @@ def scenes(draw: Any) -> Scene:
     for name in NAMES:
         world.inventories[name] = inventory(
             name,
-            *_looks(draw, list(workloads)),
+            *_draw_workload_states(draw, list(workloads)),
             room=draw(st.integers(0, 30)),
             age_s=draw(st.sampled_from([1, 2, 3, 4, 5, 6, 7, 60])),
         )
@@ -218,7 +218,7 @@ def test_a_name_always_answers_with_a_serving_cluster_and_loses_only_sources(sce
 
 @quick
 @given(scene=scenes(), seed=st.randoms(use_true_random=False))
-def test_the_order_of_what_was_seen_is_nothing_to_it(scene: Scene, seed: Any) -> None:
+def test_input_order_does_not_change_the_plan(scene: Scene, seed: Any) -> None:
     snapshot = scene.world.snapshot
 
     def shuffled(items: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -15,7 +15,7 @@ from tests.planner.test_deploy import ALL, SHOP, WEB, look, order_of, there
 CLAIM = ObjectRef(group="", kind="PersistentVolumeClaim", namespace="shop", name="disk")
 
 
-def standing(*more: ObjectState, adopted: Iterable[ObjectRef] = ()) -> World:
+def deployed_world(*more: ObjectState, adopted: Iterable[ObjectRef] = ()) -> World:
     """Three clusters with everything of the application, and no record that sends clients there."""
     world = World()
     adopted = set(adopted)
@@ -41,7 +41,7 @@ def actions(made: Plan, cluster: str = "north") -> dict[str, str]:
 
 
 def test_it_goes_backwards_through_the_order_of_creation() -> None:
-    made = delete(standing())
+    made = delete(deployed_world())
     for name in THREE:
         assert order_of(made, name) == [str(item) for item in reversed(ALL)]
     assert set(actions(made).values()) == {"delete"}
@@ -51,14 +51,16 @@ def test_it_goes_backwards_through_the_order_of_creation() -> None:
 
 
 def test_what_was_adopted_is_let_go_and_a_handover_lets_go_of_all() -> None:
-    found = actions(delete(standing(adopted=[WEB])))
+    found = actions(delete(deployed_world(adopted=[WEB])))
     assert found[str(WEB)] == "release"
     assert sorted(found.values()) == ["delete"] * 4 + ["release"]
-    assert set(actions(delete(standing(), RunKind.HANDOVER)).values()) == {"release"}
+    assert set(actions(delete(deployed_world(), RunKind.HANDOVER)).values()) == {"release"}
 
 
 def test_data_stay_unless_a_person_says_so() -> None:
-    world = standing(there(CLAIM), there(replace(WEB, kind="StatefulSet", name="db"), deletes_claims=True))
+    world = deployed_world(
+        there(CLAIM), there(replace(WEB, kind="StatefulSet", name="db"), deletes_claims=True)
+    )
     made = delete(world)
     assert not {"PersistentVolumeClaim/shop/disk", "StatefulSet/shop/db"} & actions(made).keys()
     (part,) = made.applications
@@ -69,7 +71,7 @@ def test_data_stay_unless_a_person_says_so() -> None:
 
 
 def test_a_cluster_that_cannot_be_asked_delays_no_other() -> None:
-    world = standing()
+    world = deployed_world()
     world.objects["north"] = replace(world.objects["north"], taken_mono=None, states=())
     world.judge("west", VerdictKind.DOWN)
     made = delete(world)
@@ -94,7 +96,7 @@ def test_nothing_goes_while_names_send_clients_there() -> None:
 
 
 def test_a_namespace_goes_after_what_other_applications_have_in_it() -> None:
-    world = standing()
+    world = deployed_world()
     other = replace(WEB, name="pay")
     found = world.objects["north"]
     theirs = OwnedObject(ref=other, uid="uid of pay", application=ApplicationName("pay"), digest="d")
@@ -112,7 +114,7 @@ def test_a_namespace_goes_after_what_other_applications_have_in_it() -> None:
 
 
 def test_what_another_application_needs_stays_until_that_is_gone() -> None:
-    world = standing()
+    world = deployed_world()
     world.needed = [
         Needed(
             cluster=ClusterName("north"),
@@ -132,7 +134,7 @@ def test_what_another_application_needs_stays_until_that_is_gone() -> None:
 
 
 def test_what_is_gone_already_is_only_forgotten() -> None:
-    world = standing()
+    world = deployed_world()
     found = world.objects["north"]
     absent = tuple(ObjectState(ref=one.ref, exists=False) if one.ref == WEB else one for one in found.states)
     world.objects["north"] = ClusterObjects(

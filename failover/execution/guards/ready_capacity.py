@@ -19,7 +19,7 @@ def capacity_floor_refusal(
     application: Application, demand: int, rows: Sequence[Placement], situation: GuardContext, *, without: str
 ) -> Iterator[Refusal]:
     """A refusal if the replicas that stay (`rows`) are too few for `demand`. `without`: the clusters that lose replicas or clients."""
-    serving = sum(_carries(row, application, situation) for row in rows)
+    serving = sum(_serving_replicas(row, application, situation) for row in rows)
     needed = demand * application.floor / 100
     if serving >= min(needed, sum(row.after for row in rows)):
         return
@@ -28,7 +28,8 @@ def capacity_floor_refusal(
         row.cluster: why for row in rows if (why := _unknown(row, situation)) and row.cluster not in gone
     }
     weak = sorted(
-        {row.cluster for row in rows if _carries(row, application, situation) < row.after} - {*gone, *silent}
+        {row.cluster for row in rows if _serving_replicas(row, application, situation) < row.after}
+        - {*gone, *silent}
     )
     reasons = [
         *([f"{', '.join(gone)} no longer serves"] if gone else []),
@@ -47,7 +48,7 @@ def capacity_floor_refusal(
 
 
 def unproven_refusal(application: Application, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """A refusal while any cluster that the plan relies on lacks a fresh success: it may be gone, and not convicted yet."""
+    """A refusal while any cluster that the plan relies on lacks a fresh success: it may be down without a verdict yet."""
     served = {name for name, kind in plan.verdicts if kind.serves}
     away = () if plan.run_kind is RunKind.FAILBACK else plan.sources
     relied_on = {
@@ -57,7 +58,7 @@ def unproven_refusal(application: Application, plan: Plan, situation: GuardConte
         for row in part.placements
         if row.after > 0 and row.cluster in served and row.cluster not in away
     }
-    silent = sorted(name for name in relied_on if not _answers(name, situation))
+    silent = sorted(name for name in relied_on if not _reached_since_failure(name, situation))
     if silent:
         yield refuse(
             "capacity-floor",
@@ -68,7 +69,7 @@ def unproven_refusal(application: Application, plan: Plan, situation: GuardConte
         )
 
 
-def _answers(cluster: ClusterName, situation: GuardContext) -> bool:
+def _reached_since_failure(cluster: ClusterName, situation: GuardContext) -> bool:
     """Whether it serves, and no failure is newer than its latest success."""
     verdict = situation.judgement.of_cluster(cluster)
     if verdict is None or not verdict.serves:
@@ -77,7 +78,7 @@ def _answers(cluster: ClusterName, situation: GuardContext) -> bool:
     return failed is None or (succeeded is not None and failed <= succeeded)
 
 
-def _carries(row: Placement, application: Application, situation: GuardContext) -> int:
+def _serving_replicas(row: Placement, application: Application, situation: GuardContext) -> int:
     """Ready replicas of a row; 0 if its cluster no longer serves or could not be read."""
     ready = _ready(row, situation)
     return (
@@ -101,7 +102,10 @@ def _ready(row: Placement, situation: GuardContext) -> int | str:
 
 
 def _serves(cluster: ClusterName, application: Application, situation: GuardContext) -> bool:
-    """Whether replicas there serve the application. Where no name leads to it, its clients find it in clusters without an endpoint too."""
+    """Whether replicas there serve the application.
+
+    An application without DNS names is also served in a cluster without an endpoint, if that cluster's API server is up.
+    """
     verdict = situation.judgement.of_cluster(cluster)
     if verdict is None or verdict.serves:
         return verdict is not None

@@ -34,14 +34,14 @@ def record_refusals(
         yield from _values(item, application, run, situation)
 
 
-def _carried(
-    left: Collection[ClusterName], application: Application, run: Run, situation: GuardContext
+def _capacity_refusals(
+    remaining: Collection[ClusterName], application: Application, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
-    """Before clients leave a cluster that serves: enough replicas are ready now behind the addresses that stay (`left`)."""
+    """Before clients leave a cluster that serves: enough replicas are ready now behind the addresses that stay (`remaining`)."""
     part = next((one for one in run.plan.applications if one.application == application.name), None)
     if part is not None:
         yield from unproven_refusal(application, run.plan, situation)
-        rows = [row for row in part.placements if row.after > 0 and row.cluster in left]
+        rows = [row for row in part.placements if row.after > 0 and row.cluster in remaining]
         rules = only_if_carried(
             application, lost=part.lost, demand=part.demand, failing_percent=run.plan.failing_percent
         )
@@ -131,8 +131,8 @@ def _values(
             names = ", ".join(entry.name for entry in owners)
             yield refuse("dead-endpoint", f"{value} in {what} belongs to {names}, which no longer serves")
     if before - after and (run.plan.run_kind is RunKind.DRAIN or run.plan.intermittent):
-        left = {entry.name for value in after for entry in _owners(value, kind, situation)}
-        yield from _carried(left, application, run, situation)
+        remaining = {entry.name for value in after for entry in _owners(value, kind, situation)}
+        yield from _capacity_refusals(remaining, application, run, situation)
     for value in sorted(before - after):
         owners = _owners(value, kind, situation)
         if not owners:

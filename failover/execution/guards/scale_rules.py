@@ -35,7 +35,7 @@ def scale_refusals(
             )
     elif isinstance(step, ScaleStep) and change.after < change.before:
         yield from _removal(step, run)
-        yield from _carried(step, run, situation)
+        yield from _capacity_refusals(step, run, situation)
 
 
 def control_plane(cluster: str, run: Run, situation: GuardContext) -> Iterator[Refusal]:
@@ -118,7 +118,7 @@ def _removal(step: ScaleStep, run: Run) -> Iterator[Refusal]:
         yield refuse("add-before-remove", "the replacements are not all ready and in DNS yet", *waits)
 
 
-def _carried(step: ScaleStep, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """Before replicas are removed: enough are ready now in the clusters that stay (I9, I10).
 
     Those that cannot start carry nothing. The resourceVersion of the change proves that they still wait.

@@ -256,7 +256,7 @@ class TrueState:
         """When the last outage of these applications in the cluster ended; now during an outage, -inf if there was
         none.
 
-        Outages too short for `fall` probes to fail do not count.
+        Ignores outages that are too short for `timing.fall` consecutive probes to fail.
         """
         concerned = {"", *applications}
         timing = self.policy.fleet.timing

@@ -32,7 +32,7 @@ def plan_removal(fleet: FleetView) -> list[ApplicationSteps]:
 
 
 def _namespaces_last(part: ApplicationSteps, others: Sequence[ApplicationSteps]) -> ApplicationSteps:
-    """The part, whose namespaces and definitions go after what the other applications have in the same cluster."""
+    """Makes the part's namespaces and definitions wait until the other applications' objects in that cluster are removed."""
     steps = [
         replace(
             step, needs=(*step.needs, *(last for one in others for last in _last_steps(one, step.cluster)))
@@ -80,7 +80,7 @@ def _part(fleet: FleetView, name: ApplicationName) -> ApplicationSteps:
     refusal = None
     if application is not None and fleet.request.run_kind is not RunKind.HANDOVER:
         refusal = _published(fleet, application, {row.cluster for row in rows if row.object.workload})
-    refusal = refusal or _needed(fleet, name, rows)
+    refusal = refusal or _refusal_if_still_needed(fleet, name, rows)
     held_back = (_data_stays(name, kept),) if kept else ()
     part = ApplicationPlan(
         application=name,
@@ -136,7 +136,7 @@ def _loses_data(row: OwnedObject, state: ObjectState | None) -> bool:
 
 
 def _with_data(fleet: FleetView) -> bool:
-    """Whether a person said so. The rule then refused something: only objects with data ask."""
+    """Whether the `data` rule is overridden. Also marks the override as used, so call it only for objects that hold data."""
     if DATA in fleet.request.overrides:
         fleet.overrides_used.add(DATA)
         return True
@@ -192,7 +192,9 @@ def _published(fleet: FleetView, application: Application, clusters: set[Cluster
     return None if fleet.overridden(refusal) else refusal
 
 
-def _needed(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
+def _refusal_if_still_needed(
+    fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]
+) -> Refusal | None:
     """Why the objects must stay: those of another application need them."""
     going = {(row.cluster, row.object) for row in rows if row.action is ObjectAction.DELETE and row.applied}
     users = {

@@ -60,7 +60,7 @@ def test_nothing_is_above_what_is_free_or_above_a_maximum(problem: Problem) -> N
 
 @few
 @given(problem=problems(running=True))
-def test_every_replica_is_placed_or_told(problem: Problem) -> None:
+def test_every_replica_is_placed_or_reported_unplaced(problem: Problem) -> None:
     plan = solve(problem)
     for demand in problem.demands:
         placed = plan.placed(demand.key)
@@ -131,7 +131,7 @@ def test_a_spread_that_must_hold_holds(problem: Problem) -> None:
 
 @few
 @given(problem=problems(running=True))
-def test_what_is_cheaper_keeps_what_comes_before_the_strategy(problem: Problem) -> None:
+def test_the_cost_pass_preserves_groups_minimums_and_spreads(problem: Problem) -> None:
     """Groups hold as many as before, minimums and spreads are no worse, and nothing costs more."""
     engine = Engine.of(
         replace(
@@ -163,9 +163,7 @@ def test_what_is_cheaper_keeps_what_comes_before_the_strategy(problem: Problem) 
 @few
 @given(problem=problems(running=True), order=st.lists(st.integers(0, 4), min_size=1, max_size=4))
 def test_a_loss_in_passing_leaves_nothing_behind(problem: Problem, order: list[int]) -> None:
-    """One engine asked for one loss after the other says of each what a new engine says, and whoever finds no place by the
-    weights alone is placed with prices.
-    """
+    """A reused engine gives the same result for each loss as a new one, and leaves no more replicas unplaced than `lose`."""
     names = [site.name for site in problem.sites]
     engine = Engine.of(problem)
     for at in order:
@@ -243,7 +241,7 @@ def _best_by_tier(problem: Problem) -> list[int]:
 @few
 @given(problem=problems(), site=st.integers(0, 10), more=st.integers(1, 20))
 def test_more_capacity_never_lowers_the_bound(problem: Problem, site: int, more: int) -> None:
-    """Of the linear program, tier by tier: the first tier that changes gains."""
+    """With more capacity, the first tier whose bound (from the linear program) changes gets a higher one."""
     at = site % len(problem.sites)
     free = problem.sites[at].free
     assert free is not None

@@ -53,7 +53,7 @@ def removes_first() -> list[Patch]:
         (step_gate, "_needed", lambda run, step: StepState.DONE),
         (permits, "_on_plan", nothing),
         (permits, "scale_refusals", nothing),
-        (record_rules, "_carried", nothing),
+        (record_rules, "_capacity_refusals", nothing),
     ]
 
 
