@@ -93,12 +93,13 @@ def dns_plan(
     raise Stop(exit_codes.REFUSED if answer["refusals"] else exit_codes.DONE)
 
 
-adopt = mover("adoption", ZoneArgument)
 dns_app.command(
     "repair",
     help="Write the records that a zone should hold: after somebody changed them, or its provider was down.",
 )(mover("repair", ZoneArgument))
-dns_app.command("adopt", help="Take over existing records that failover did not write, as they are.")(adopt)
+dns_app.command("adopt", help="Take over existing records that failover did not write, as they are.")(
+    mover("adoption", ZoneArgument)
+)
 
 
 @dns_app.command("prepare")
@@ -116,17 +117,24 @@ def dns_prepare(
 
     From then on Route 53 itself leaves out an endpoint that fails its check, also while its API is down.
     """
+    from failover.cli.views.plan import NOTHING_CHANGED, move
     from failover.cli.views.zones import prepare_checks
 
-    for line in prepare_checks(policy_directory(policies), zone):
-        render.talk(line)
-    adopt(
-        zone,
+    created = prepare_checks(policy_directory(policies), zone, yes=yes)
+    code = move(
+        place_of(state, policies, take_over),
+        kind="adoption",
+        domain=zone,
+        person=actor(),
         reason=reason,
+        overrides=[],
+        applications=[],
         yes=yes,
+        dry_run=False,
         wait=wait,
-        take_over=take_over,
-        state=state,
-        policies=policies,
         output=output,
+        if_declined="the health checks were created, but no record was changed"
+        if created
+        else NOTHING_CHANGED,
     )
+    raise Stop(code)

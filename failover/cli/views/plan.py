@@ -18,6 +18,8 @@ from failover.model.plan import RunKind
 
 Row = dict[str, Any]
 
+NOTHING_CHANGED = "nothing was changed"
+
 
 def show_plan(answer: Row, output: render.Format) -> None:
     """Write a plan: how far it reaches, what changes in each application, why, and which rules refuse it."""
@@ -154,13 +156,16 @@ def _records(part: Row, steps: list[Row]) -> Iterator[str]:
             yield f"~ {record_change(change)} (TTL {change['after']['ttl']} s)"
 
 
-def confirm(name: str, *, yes: bool) -> None:
-    """Ask to type the domain's name; without a terminal only `--yes` will do. Raises Stop."""
+def confirm(name: str, *, yes: bool, if_declined: str = NOTHING_CHANGED) -> None:
+    """Ask to type the domain's name; without a terminal only `--yes` will do. Raises Stop.
+
+    `if_declined`: tells the person what the command has changed if it stops here.
+    """
     if yes:
         return
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         raise Stop(
-            exit_codes.USAGE, "nothing was changed: there is no terminal to ask for confirmation; add --yes"
+            exit_codes.USAGE, f"{if_declined}: there is no terminal to ask for confirmation; add --yes"
         )
     bare = name.rpartition("/")[2]
     sys.stderr.write(f"\nType {bare} to carry out this plan, anything else to stop: ")
@@ -168,9 +173,9 @@ def confirm(name: str, *, yes: bool) -> None:
     try:
         typed = sys.stdin.readline().strip()
     except KeyboardInterrupt:
-        raise Stop(exit_codes.INTERRUPTED, "\nnot confirmed; nothing was changed") from None
+        raise Stop(exit_codes.INTERRUPTED, f"\nnot confirmed; {if_declined}") from None
     if typed not in (bare, name):
-        raise Stop(exit_codes.ERROR, "not confirmed; nothing was changed")
+        raise Stop(exit_codes.ERROR, f"not confirmed; {if_declined}")
 
 
 def move(
@@ -188,6 +193,7 @@ def move(
     output: render.Format,
     moves: int = 0,
     previous: bool = False,
+    if_declined: str = NOTHING_CHANGED,
 ) -> int:
     """Plan, show, confirm and start one person's command; follow it to its end. Returns the exit code."""
     request: dict[str, Any] = {
@@ -207,7 +213,7 @@ def move(
         return exit_codes.REFUSED
     if dry_run or (answer["empty"] and not answer.get("owes_more")):
         return exit_codes.DONE
-    confirm(domain or confirmed_name(answer["plan"]), yes=yes)
+    confirm(domain or confirmed_name(answer["plan"]), yes=yes, if_declined=if_declined)
     started = command(place, {**request, "verb": "start", "hash": answer["hash"], "brief": True})
     return finish(place, started, wait=wait)
 

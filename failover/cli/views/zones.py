@@ -179,16 +179,18 @@ def _answers(held: RecordSet | None) -> str:
     return ", ".join(held.answered) if held is not None else "nothing"
 
 
-def prepare_checks(policies: Path, zone: str) -> list[str]:
-    """Create the health checks of a zone's endpoints at Route 53, and return a sentence for each.
+def prepare_checks(policies: Path, zone: str, *, yes: bool = False) -> bool:
+    """Create a zone's missing health checks at Route 53 after confirmation, and list all. Returns whether any was missing.
 
-    Raises UsageError if the policy does not allow it (`prepare: true`).
+    Raises UsageError if the policy does not allow it (`prepare: true`), and Stop if the person does not confirm.
     """
     policy = load_directory(policies)
     (entry,) = _chosen(policy, [zone])
     if not entry.prepare:
         raise UsageError(f"zone {zone} does not say prepare: true (a zone at route53 may)")
+    from failover.cli.views.plan import confirm
     from failover.dnszones.route53.health_checks import checked_clusters
+    from failover.dnszones.route53.zone import Route53Zone
 
     clusters = checked_clusters(policy, entry.name)
     if not clusters:
@@ -196,16 +198,25 @@ def prepare_checks(policies: Path, zone: str) -> list[str]:
             f"no name in zone {zone} says weights: true, and health checks stand beside weighted records"
         )
 
-    async def make() -> list[str]:
-        from failover.dnszones.route53.zone import Route53Zone
-
+    async def checks(*, create: bool) -> tuple[tuple[str, str], ...]:
         opened = Route53Zone(entry, mono=lambda: SystemClock().now().mono)
         try:
-            return [f"{value}: health check {number}" for value, number in await opened.prepare(clusters)]
+            return await (opened.prepare(clusters) if create else opened.find_checks(clusters))
         finally:
             await opened.close()
 
-    return asyncio.run(make())
+    found = asyncio.run(checks(create=False))
+    missing = [address for address, number in found if not number]
+    if missing:
+        render.talk(
+            f"{zone}: a Route 53 health check will be created for {', '.join(missing)}. "
+            "AWS bills each check, and it stays even if the records are not changed afterwards."
+        )
+        confirm(zone, yes=yes)
+        found = asyncio.run(checks(create=True))
+    for address, number in found:
+        render.talk(f"{address}: health check {number}")
+    return bool(missing)
 
 
 def show_verification(policies: Path, state: Path, zones: Sequence[str], output: render.Format) -> int:

@@ -7,7 +7,8 @@ no fenced change is possible.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from ipaddress import ip_address
+from typing import Any, NamedTuple
 
 from failover.model.codec import digest
 from failover.model.errors import Rejected, Unavailable
@@ -77,22 +78,38 @@ def checked_clusters(policy: Policy, zone: ZoneName) -> tuple[ClusterEntry, ...]
     return tuple(item for item in policy.fleet.clusters if item.name in published)
 
 
+class ListedCheck(NamedTuple):
+    """One health check as Route 53 lists it."""
+
+    id: str
+    reference: str
+    config: Mapping[str, Any]
+
+
 @dataclass(frozen=True, slots=True)
 class ListedChecks:
-    """All health checks of the account, as (id, caller reference)."""
+    """All health checks of the account."""
 
-    rows: tuple[tuple[str, str], ...] = ()
+    rows: tuple[ListedCheck, ...] = ()
 
     def of(self, endpoint: CheckedEndpoint) -> str:
         """The id of the latest check with this configuration, or ""."""
-        found = {reference: number for number, reference in self.rows}
+        found = {row.reference: row.id for row in self.rows}
         return next(
             (found[name] for name in reversed(references_of(endpoint)) if name in found),
             "",
         )
 
     def has(self, number: str) -> bool:
-        return any(number == known for known, _ in self.rows)
+        return any(row.id == number for row in self.rows)
+
+    def unedited(self, endpoint: CheckedEndpoint) -> str:
+        """Like `of`, but "" also if somebody has edited the check, so that it differs from the endpoint's probe."""
+        number = self.of(endpoint)
+        listed = next((dict(row.config) for row in self.rows if row.id == number), {})
+        if "IPAddress" in listed and ip_address(listed["IPAddress"]) == ip_address(endpoint.value):
+            listed["IPAddress"] = endpoint.value  # An IPv6 address has many spellings.
+        return number if endpoint.config.items() <= listed.items() else ""
 
 
 def references_of(endpoint: CheckedEndpoint) -> tuple[str, ...]:
@@ -103,8 +120,8 @@ def references_of(endpoint: CheckedEndpoint) -> tuple[str, ...]:
     )
 
 
-def checks_page(ask: Ask, marker: str, *, where: str, target: str) -> tuple[tuple[tuple[str, str], ...], str]:
-    """One page of (id, caller reference), and the marker of the next page, "" after the last.
+def checks_page(ask: Ask, marker: str, *, where: str, target: str) -> tuple[tuple[ListedCheck, ...], str]:
+    """One page of health checks, and the marker of the next page, "" after the last.
 
     Raises Unavailable for an incomplete answer: a check that is not listed might exist.
     """
@@ -113,7 +130,10 @@ def checks_page(ask: Ask, marker: str, *, where: str, target: str) -> tuple[tupl
     following = str(page.get("NextMarker", ""))
     if not isinstance(listed, Sequence) or not isinstance(more, bool) or (more and not following):
         raise Unavailable(f"{where}: the answer is not a list of health checks", target=target)
-    rows = tuple((str(item["Id"]), str(item.get("CallerReference", ""))) for item in listed)
+    rows = tuple(
+        ListedCheck(str(item["Id"]), str(item.get("CallerReference", "")), item.get("HealthCheckConfig", {}))
+        for item in listed
+    )
     return rows, following if more else ""
 
 

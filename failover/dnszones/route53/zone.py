@@ -16,6 +16,7 @@ from failover.dnszones.route53.client import open_client
 from failover.dnszones.route53.health_checks import (
     ATTEMPTS_MAX,
     CheckedEndpoint,
+    ListedCheck,
     ListedChecks,
     checked_clusters,
     checks_page,
@@ -77,6 +78,14 @@ class Route53Zone(ProviderZone):
     def use_checks_of(self, clusters: Sequence[ClusterEntry]) -> None:
         """Keep health checks beside the weighted records of these clusters, if the zone has `prepare: true`."""
         self._endpoints = endpoints_of(self.name, clusters) if self.entry.prepare else ()
+
+    async def find_checks(self, clusters: Sequence[ClusterEntry]) -> tuple[tuple[str, str], ...]:
+        """(address, id) for each address of the clusters; the id is "" where `prepare` would create a check.
+
+        Changes nothing. Raises TargetError.
+        """
+        listed = await self._list_checks(urgent=True)
+        return tuple((item.value, listed.unedited(item)) for item in endpoints_of(self.name, clusters))
 
     async def prepare(self, clusters: Sequence[ClusterEntry]) -> tuple[tuple[str, str], ...]:
         """Create a health check for each address of the clusters. Returns (address, id) pairs.
@@ -144,7 +153,7 @@ class Route53Zone(ProviderZone):
 
     async def _list_checks(self, *, urgent: bool) -> ListedChecks:
         """All health checks of the account. Raises Unavailable if the listing breaks off."""
-        rows: list[tuple[str, str]] = []
+        rows: list[ListedCheck] = []
         page = partial(checks_page, self._ask, where=self.where, target=self.name)
         marker = ""
         for _ in range(CHECK_PAGES_MAX):

@@ -1,0 +1,123 @@
+"""`failover dns prepare` creates health checks, which Route 53 bills, only after the person has confirmed them."""
+
+import asyncio
+import io
+import sys
+from dataclasses import replace
+from typing import Any
+
+import pytest
+import yaml
+
+from failover.cli import exit_codes
+from failover.cli.commands.zones import dns_prepare
+from failover.cli.exit_codes import Stop
+from failover.cli.views import plan
+from failover.model.errors import TargetError
+from tests.cli.test_dns import TwoProviders, providers
+
+__all__ = ["providers"]
+
+ADDRESSES = ["198.51.100.11", "198.51.100.12", "198.51.100.21", "198.51.100.22", "203.0.113.31"]
+
+
+class Terminal(io.StringIO):
+    def isatty(self) -> bool:
+        return True
+
+
+class Person:
+    """Runs the command against the imitation of Route 53. A fake controller offers a plan for the records."""
+
+    def __init__(self, providers: TwoProviders, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.providers, self._monkeypatch = providers, monkeypatch
+        self.verbs: list[str] = []
+        self.told = ""
+        monkeypatch.setattr(plan, "command", self._controller)
+        monkeypatch.setattr(plan, "show_plan", lambda answer, output: None)
+
+    def _controller(self, place: object, request: dict[str, Any], **_: object) -> dict[str, Any]:
+        assert (request["kind"], request["domain"]) == ("adoption", "aws")
+        self.verbs.append(request["verb"])
+        return {"refusals": [], "empty": False, "hash": "h"}
+
+    async def prepares(self, *typed: str, yes: bool = False) -> int:
+        """The exit code. `typed`: the answers at a terminal; without any there is no terminal."""
+        stream = Terminal if typed else io.StringIO
+        stderr, self.verbs = stream(), []
+        with self._monkeypatch.context() as patch:
+            patch.setattr(sys, "stdin", stream("\n".join(typed)))
+            patch.setattr(sys, "stderr", stderr)
+            with pytest.raises(Stop) as stop:
+                await asyncio.to_thread(
+                    dns_prepare, "aws", yes=yes, policies=self.providers.policies, state=self.providers.state
+                )
+        self.told = " ".join(f"{stderr.getvalue()} {stop.value.sentence}".split())
+        return stop.value.code
+
+
+@pytest.fixture
+def person(providers: TwoProviders, monkeypatch: pytest.MonkeyPatch) -> Person:
+    zones, applications = providers.policies / "dns.yaml", providers.policies / "applications.yaml"
+    aws, google = yaml.safe_load_all(zones.read_text())
+    aws["spec"]["prepare"] = True
+    zones.write_text(yaml.safe_dump_all([aws, google]))
+    shop, *others = yaml.safe_load_all(applications.read_text())
+    shop["spec"]["dns"][0]["weights"] = True
+    applications.write_text(yaml.safe_dump_all([shop, *others]))
+    return Person(providers, monkeypatch)
+
+
+@pytest.mark.parametrize(
+    ("typed", "code"), [((), exit_codes.USAGE), (("no",), exit_codes.ERROR)], ids=["no terminal", "declined"]
+)
+async def test_no_check_is_created_without_confirmation(
+    person: Person, typed: tuple[str, ...], code: int
+) -> None:
+    assert await person.prepares(*typed) == code
+    assert person.providers.aws.checks == {}
+    assert ", ".join(ADDRESSES) in person.told
+    assert "nothing was changed" in person.told
+    assert person.verbs == []
+
+
+async def test_declining_the_records_says_that_the_new_checks_stay(person: Person) -> None:
+    assert await person.prepares("aws", "no") == exit_codes.ERROR
+    assert len(person.providers.aws.checks) == len(ADDRESSES)
+    assert person.told.endswith("not confirmed; the health checks were created, but no record was changed")
+    assert person.verbs == ["plan"]
+
+
+async def test_with_every_check_in_place_only_the_records_are_confirmed(person: Person) -> None:
+    assert await person.prepares(yes=True) == exit_codes.DONE
+    assert person.verbs == ["plan", "start"]
+    checks = dict(person.providers.aws.checks)
+    assert await person.prepares("aws") == exit_codes.DONE
+    assert person.told.count("Type aws") == 1
+    assert all(f"health check {number}" in person.told for number in checks)
+    assert await person.prepares("no") == exit_codes.ERROR
+    assert person.told.endswith("nothing was changed")
+    assert person.providers.aws.checks == checks
+
+
+@pytest.mark.parametrize("how", ["deleted", "edited"])
+async def test_a_check_is_replaced_only_after_confirmation(person: Person, how: str) -> None:
+    await person.prepares(yes=True)
+    checks = person.providers.aws.checks
+    first = checks.pop(min(checks))
+    if how == "edited":
+        checks[first.id] = replace(first, config=tuple((dict(first.config) | {"Port": "8443"}).items()))
+    before = dict(checks)
+    assert await person.prepares() == exit_codes.USAGE
+    assert checks == before
+    assert [address for address in ADDRESSES if address in person.told] == ADDRESSES[:1]
+    assert await person.prepares("aws", "aws") == exit_codes.DONE
+    assert len(checks) == len(before) + 1
+    assert await person.prepares("aws") == exit_codes.DONE, "the replacement is found"
+
+
+async def test_no_check_is_created_while_they_cannot_be_listed(person: Person) -> None:
+    person.providers.aws.faults.checks_denied = True
+    with pytest.raises(TargetError, match="ListHealthChecks"):
+        await person.prepares(yes=True)
+    assert person.providers.aws.checks == {}
