@@ -16,7 +16,7 @@ from failover.lab.kubeapi.access import Access
 from failover.lab.kubeapi.discovery import Discovery
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import ApiError, Object, ObjectStore, qualified
-from failover.lab.kubeapi.selectors import matches_fields, matches_labels
+from failover.lab.kubeapi.selectors import matches_fields, matches_labels, parse_fields
 from failover.lab.kubeapi.tables import table_of, wants_table
 from failover.lab.kubeapi.writes import Write, after_write, created, scale_of
 
@@ -82,6 +82,9 @@ class Rest:
             request.method, "deletecollection"
         )
         self.access.require(user, verb, kind, namespace or "", "", "")
+        if verb in ("list", "watch"):
+            # A bad selector is refused even if there is no object, and before a watch sends its status.
+            parse_fields(request.query.get("fieldSelector", ""))
         if verb == "watch":
             return await self._watch(request, kind, namespace)
         if verb == "list":

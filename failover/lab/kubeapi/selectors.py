@@ -1,8 +1,14 @@
 """Label and field selectors, as list and watch take them."""
 
+import json
+import re
 from typing import Any
 
 from failover.lab.kubeapi.objects import ApiError
+
+FIELD_TERM = re.compile(r"(.*?)(!=|==|=)(.*)")
+UNSET_FIELDS = {"spec.unschedulable": False, "spec.hostNetwork": False, "status.replicas": 0}
+"""Selectable fields that are not text, with the value that Kubernetes compares if an object omits them."""
 
 
 def matches_labels(selector: str, labels: dict[str, str]) -> bool:
@@ -43,14 +49,30 @@ def _split(selector: str) -> list[str]:
     return [part for part in [*parts, current.strip()] if part]
 
 
-def matches_fields(selector: str, value: dict[str, Any]) -> bool:
-    """`metadata.name=x,status.phase!=Succeeded,spec.nodeName=`: equality on dotted paths."""
+def parse_fields(selector: str) -> list[tuple[str, str, str]]:
+    """The (path, operator, value) of each term of a field selector. Raises ApiError 400 for a term without an operator."""
+    terms = []
     for part in filter(None, selector.split(",")):
-        negated = "!=" in part
-        path, wanted = part.split("!=" if negated else "=", 1)
-        found: Any = value
-        for step in path.strip().split("."):
-            found = found.get(step) if isinstance(found, dict) else None
-        if (str(found or "") == wanted.lstrip("=").strip()) == negated:
-            return False
-    return True
+        term = FIELD_TERM.fullmatch(part)
+        if term is None:
+            raise ApiError(400, "BadRequest", f"invalid selector: '{selector}'; can't understand '{part}'")
+        terms.append((term[1].strip(), term[2], term[3].strip()))
+    return terms
+
+
+def matches_fields(selector: str, value: dict[str, Any]) -> bool:
+    """`metadata.name=x,status.phase!=Succeeded,spec.nodeName=`: equality on dotted paths. Raises as `parse_fields` does."""
+    return all(
+        (_field_text(value, path) == wanted) != (operator == "!=")
+        for path, operator, wanted in parse_fields(selector)
+    )
+
+
+def _field_text(value: dict[str, Any], path: str) -> str:
+    """A field as a selector spells it: `true`, `false`, `0`, or the text itself."""
+    found: Any = value
+    for step in path.split("."):
+        found = found.get(step) if isinstance(found, dict) else None
+    if found is None:
+        found = UNSET_FIELDS.get(path, "")
+    return json.dumps(found) if isinstance(found, bool) else str(found)
