@@ -35,6 +35,7 @@ class EventWriter:
             task.cancel()
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
         self._tasks.clear()
+        self._waiting.clear()
 
     async def _write(self, cluster: str) -> None:
         queue = self._waiting[cluster]
