@@ -13,9 +13,9 @@ def return_freed_memory() -> bool:
     """Allocate blocks of 64 KiB or more outside the heap (mmap), for the whole process. False without glibc: nothing was set.
 
     A block outside the heap returns to the system as soon as it is freed. Inside the heap it stays with the process while
-    anything behind it is in use. asyncio allocates 256 KiB for each TLS connection. By default glibc moves such buffers into
-    the heap once the first one has been freed, and after reading a hundred clusters 50 MiB stay allocated but unused. A fixed
-    threshold turns that default off. One arena (heap) is enough, since one thread does nearly all the work.
+    anything behind it is in use. By default glibc moves large blocks, such as the pages of a pod list, into the heap once the
+    first one has been freed, and they stay allocated but unused. A fixed threshold turns that default off. One arena (heap) is
+    enough, since one thread does nearly all the work.
     """
     if not sys.platform.startswith("linux"):
         return False

@@ -254,7 +254,10 @@ def _why(error: OSError) -> str:
 
 def _run(main: Coroutine[Any, Any, None]) -> None:
     """Run until a signal asks to stop; then stop cleanly."""
+    from failover.web.read_buffers import use_small_read_buffers
+
     return_freed_memory()
+    use_small_read_buffers()
 
     async def until_signal() -> None:
         task = asyncio.ensure_future(main)

@@ -29,7 +29,7 @@ CONNECT_TIMEOUT_S = 3.0
 BODY_MAX = 64 * 1024 * 1024
 CONNECTIONS_MAX = 16
 IDLE_S = 2.0
-"""Idle connections close between two inventories: each holds a TLS buffer of 256 KiB, for each of a hundred clusters.
+"""Idle connections close between two inventories: each holds TLS buffers, for each of a hundred clusters.
 """
 
 RESTClientObject: Any = rest_module().RESTClientObject

@@ -23,6 +23,7 @@ from failover.lab.kubeapi.objects import ObjectStore
 from failover.lab.kubeapi.server import ApiServer
 from failover.lab.load_balancers import LoadBalancers
 from failover.lab.topology import NODE
+from failover.web.read_buffers import use_small_read_buffers
 
 BY_KIND = {kind.kind: kind for kind in KINDS.values()}
 
@@ -155,6 +156,7 @@ async def serve(config: dict[str, Any], control: Path) -> None:
 def main() -> None:
     """Serve what the file says that the command line names."""
     file = Path(sys.argv[1])
+    use_small_read_buffers()
     asyncio.run(serve(json.loads(file.read_text()), file.with_suffix(".sock")))
 
 

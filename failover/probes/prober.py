@@ -114,7 +114,7 @@ class ProberSet:
         """The session, opened inside the event loop.
 
         No connection is kept: a kept one proves only that an old path works, stays with one API server behind a load
-        balancer, and holds a TLS buffer of 256 KiB for each of a hundred clusters.
+        balancer, and holds TLS buffers for each of a hundred clusters.
         """
         if self._session is None:
             self._session = aiohttp.ClientSession(

@@ -27,7 +27,7 @@ print(resident_kib() - before)
 
 @pytest.mark.skipif(sys.platform != "linux", reason="asks glibc")
 def test_buffers_that_are_free_are_not_kept_for_what_lies_between_them() -> None:
-    """A hundred buffers as TLS takes them, 20 MB, with something small that stays behind each."""
+    """A hundred large buffers, 20 MB, with something small that stays behind each."""
     assert grown_kib("asked") < 2_000 < 15_000 < grown_kib("left alone")
 
 
