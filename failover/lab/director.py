@@ -32,7 +32,8 @@ from failover.model.ports import StoreReader
 from failover.model.steps import ChangeRecordsStep
 from failover.store.reader import NoStore, open_reader
 
-POLL_S = 0.05
+POLL_S = 0.1
+ASK_CLUSTERS_EVERY_S = 0.5
 HEALTHY_WITHIN_S = 180.0
 EMPTY_REPORT: dict[str, Any] = {
     "phases": dict.fromkeys(("detect_s", "decide_s", "capacity_s", "dns_change_s", "dns_effective_s")),
@@ -204,8 +205,7 @@ class Director:
         while wrong := check_placed(self.lab, wanted):
             if time.monotonic() > deadline:
                 raise LabError(f"not within {argument['within']:g} s: {'; '.join(wrong)}")
-            self._read_status()
-            time.sleep(POLL_S)
+            self._sleep(ASK_CLUSTERS_EVERY_S)
         for name, rows in wanted.items():
             placed = ", ".join(f"{count} in {where}" for where, count in rows.items())
             self.say(f"{name} is ready: {placed}")
@@ -283,7 +283,7 @@ class Director:
     # -- report --------------------------------------------------------------------------------------------------------
 
     def _entries(self) -> list[JournalEntry]:
-        """The whole journal. Each entry is decoded once: waits ask twenty times a second."""
+        """The whole journal. Each entry is decoded once: waits ask ten times a second."""
         reader = open_reader(self.lab.state)
         try:
             rows = reader.entries(after=self._journal[-1].sequence if self._journal else 0)

@@ -15,6 +15,8 @@ ZONE = "lab.test"
 
 NODE = {"cpu": "32", "memory": "128Gi", "pods": "250"}
 """Allocatable resources of a node, unless a lab sets its own."""
+TIMING = {"rise": 3, "stable": "10s", "inventoryInterval": "2s", "inventoryMaxAge": "10s"}
+"""A lab warms up and lets a region return sooner than any profile. It confirms a loss as its profile does."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +48,7 @@ class LabApplication:
     """An application with `deployments` workloads of `replicas` each, spread over all clusters.
 
     * `policy`, `workload`: fields that replace those of its policy document and of its workload entries.
-    * `window`: weights by domain, for a time window of half an hour that begins with the minute after next.
+    * `window`: weights by domain, for a time window of half an hour that begins at a full minute, 25 to 85 s from now.
     """
 
     name: str
@@ -180,7 +182,7 @@ def _fleet(lab: Lab, digests: dict[str, str], ca_file: Path, kubeconfig: Path) -
         )
     return {
         "profile": lab.profile,
-        "timing": {"stable": "10s", "inventoryInterval": "2s", "inventoryMaxAge": "10s", **lab.timing},
+        "timing": {**TIMING, **lab.timing},
         "probes": {"allowCidrs": ["127.0.0.0/8"]},
         "providers": [
             {
@@ -280,7 +282,7 @@ def _application(lab: Lab, one: LabApplication) -> dict[str, Any]:
 
 def _window(weights: dict[str, int], now: datetime) -> dict[str, Any]:
     """A time window in UTC, which has no daylight saving time."""
-    begins = now + timedelta(minutes=2)
+    begins = now + timedelta(seconds=85)
     return {
         "name": "day",
         "cron": f"{begins.minute} {begins.hour} * * *",

@@ -35,7 +35,7 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     folder = tmp_path_factory.mktemp("pages")
     shop = Shop(
         folder / "lab",
-        timing={"rise": 3, "holdDown": {"changes": 100}},  # one region is lost again and again
+        timing={"holdDown": {"changes": 100}},  # one region is lost again and again
         guards={"perHour": 100, "perDay": 100},
     )
     applications = shop.lab.policies / "applications.yaml"
