@@ -5,7 +5,6 @@ are shared, so a test takes names of its own in them (`bind_pair.add_zone`, a na
 a shared server brings it back, and one that cannot promise that starts a server of its own.
 """
 
-import os
 import signal
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -15,7 +14,7 @@ from hypothesis import HealthCheck, settings
 
 from failover.cli.memory_tuning import collect_garbage_rarely
 
-from . import lanes
+from . import lanes, priority
 from .lanes import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler  # noqa: F401 - hooks
 from .servers.bind import BindPair
 from .servers.kubernetes.build import find_kubectl
@@ -70,7 +69,7 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     worker = getattr(config, "workerinput", None)
     if worker is not None and lanes.computes(worker):
-        os.nice(lanes.GIVES_WAY)
+        priority.give_way()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -1,7 +1,7 @@
 """How `pytest -n auto` shares a machine: computing tests on every core, and beside them what mostly waits.
 
 A lab or a real server waits most of its time, but has to answer within a second. So it runs in a lane of its own, and
-the computing tests give way to it (`nice`). Folders decide: a test outside COMPUTING is marked `wallclock`.
+the computing tests give way to it (`priority.py`). Folders decide: a test outside COMPUTING is marked `wallclock`.
 """
 
 import os
@@ -54,7 +54,6 @@ FIRST = (
 """What takes longest begins first, so that no worker is left alone with it at the end."""
 WAITING_A_CORE = 1.5
 """A lab needs about half a core: more of them than this would answer late."""
-GIVES_WAY = 5
 
 
 def cores() -> int:
