@@ -16,7 +16,6 @@ from failover.cli.cluster_endpoint import private_ranges, responder_of, silent_a
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.controller.clock import SystemClock
-from failover.controller.persistence import IDENTITIES_KEY
 from failover.kube.owner import (
     EXTENSIONS,
     OwnedCluster,
@@ -114,6 +113,8 @@ def _identities(place: Place) -> dict[str, str]:
         file.stem: uid for file in kubeconfigs(place).glob("*.yaml") if (uid := noted_in(file).get("uid"))
     }
     if has_store(place.state):
+        from failover.controller.persistence import IDENTITIES_KEY
+
         with open_reader(place.state) as reader:
             found = dict(reader.document(IDENTITIES_KEY) or {}) | found
     try:

@@ -3,13 +3,15 @@
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from failover.cli import exit_codes
 from failover.cli.render import talk
 from failover.cli.views.journal_text import JournalFormatter
-from failover.model.ports import StoreReader
 from failover.store.reader import open_reader
+
+if TYPE_CHECKING:
+    from failover.model.ports import StoreReader
 
 LOOK_EVERY_S = 0.1
 QUIET_S = 10.0
@@ -23,7 +25,7 @@ DEAD_S = 5.0
 class Follower:
     """Writes what is new in the journal about one run. `waits_for`: returns what the run waits for now."""
 
-    def __init__(self, reader: StoreReader, run: str, *, after: int, waits_for: Callable[[], str]) -> None:
+    def __init__(self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str]) -> None:
         self._reader, self.run, self._seen, self._waits_for = reader, run, after, waits_for
         self._formatter = JournalFormatter(lambda name: reader.entries(run=name))
         self._news_at = self._wrote_at = time.monotonic()
@@ -86,7 +88,7 @@ def follow(state: Path, run: str, *, after: int = 0, verb: str = "") -> int:
             return exit_codes.INTERRUPTED
 
 
-def _row(reader: StoreReader, run: str) -> dict[str, Any]:
+def _row(reader: "StoreReader", run: str) -> dict[str, Any]:
     document = reader.document("status") or {}
     return next((item for item in document.get("runs", []) if item["id"] == run), {})
 

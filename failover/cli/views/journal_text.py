@@ -4,7 +4,6 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover.cli.views.object_names import object_name
-from failover.model.plan import subject_of
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -105,6 +104,8 @@ def _object_done(step: Row, done: str) -> str:
 
 def plan_title(plan: Row) -> str:
     """`evacuation of region/north`, `deploy of web`."""
+    from failover.model.plan import subject_of
+
     domain = f"{plan['domain']['kind']}/{plan['domain']['name']}"
     names = [part["application"] for part in plan["applications"]]
     return f"{plan['run_kind']} of {subject_of(plan['run_kind'], domain, names)}"

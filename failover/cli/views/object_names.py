@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from failover.model.codec import from_plain
-from failover.model.objects import ObjectRef
-
 
 def object_name(found: dict[str, Any]) -> str:
     """`ReplicaSet/shop/nginx`."""
+    from failover.model.codec import from_plain
+    from failover.model.objects import ObjectRef
+
     ref: ObjectRef = from_plain(ObjectRef, found)
     return str(ref)

@@ -8,8 +8,6 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.object_names import object_name
-from failover.model.errors import PolicyError
-from failover.policy import load
 from failover.store.reader import has_store, open_reader
 
 Row = dict[str, Any]
@@ -86,6 +84,9 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
 
 def _members(place: Place) -> frozenset[str] | None:
     """The clusters of the policies as they are now: the status may be older. None if the policies cannot be loaded."""
+    from failover.model.errors import PolicyError
+    from failover.policy import load
+
     try:
         return frozenset(str(entry.name) for entry in load(place.policies).policy.fleet.clusters)
     except PolicyError:

@@ -11,8 +11,6 @@ from failover.cli.views.headline import reachable
 from failover.cli.views.outages import OPEN, Outage, names_wait, outages, refusals_of
 from failover.cli.views.slow_clusters import badly_served
 from failover.cli.views.waiting import waiting_notes
-from failover.controller.decisions.by_hand import OVERRIDES
-from failover.planner.harm import LEAST_READY
 
 Row = dict[str, Any]
 SHOWN_ELSEWHERE = frozenset({"frozen", "held-down", "policy-refused", "vantage-cordoned"})
@@ -117,7 +115,7 @@ def _outages(status: Row, active: list[Outage]) -> Iterator[Task]:
         refusals = refusals_of(status, outage)
         told += refusals
         reasons, codes = _reasons(status, refusals), {item["code"] for item in refusals}
-        named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
+        named = _override_options(codes)
         if names_wait(status, outage) and not held:
             yield Task(
                 sentence=f"Clients of {', '.join(outage.published)} may still get the address of {outage.name}: a DNS zone cannot "
@@ -221,8 +219,22 @@ def _missing_again(status: Row) -> list[str]:
     return [text for text in _taken_back(status) if any(name in text for name in answers)]
 
 
+def _override_options(codes: set[str]) -> str:
+    """` --override RULE` for each of these rules that a person may well override."""
+    from failover.controller.decisions.by_hand import OVERRIDES
+
+    return "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
+
+
 def _taken_back(status: Row) -> list[str]:
     return [text for cluster in status["clusters"] for text in cluster.get("taken_back", [])]
+
+
+def _short_of_replicas(clusters: list[Row], total: int) -> list[Row]:
+    """The clusters that have too little of their even share of `total` ready replicas."""
+    from failover.planner.harm import LEAST_READY
+
+    return [one for one in clusters if one["ready"] * len(clusters) < total * LEAST_READY]
 
 
 def _too_few_for_their_clients(status: Row) -> Iterator[Task]:
@@ -232,8 +244,8 @@ def _too_few_for_their_clients(status: Row) -> Iterator[Task]:
         lost = [one for one in rows if not one["serves"] and not one.get("published")]
         given = [one for one in rows if one["serves"] and one.get("published") and one["ready"] is not None]
         total = sum(one["ready"] for one in given)
-        short = [one for one in given if one["ready"] * len(given) < total * LEAST_READY]
-        if lost and short and not any(record.get("weights") for record in item["records"]):
+        short = _short_of_replicas(given, total) if lost else []
+        if short and not any(record.get("weights") for record in item["records"]):
             places = ", ".join(f"{one['cluster']} ({one['ready']} of {total})" for one in short)
             yield Task(
                 sentence=f"{item['name']} has too few ready replicas for the clients that its names send to {places}: "

@@ -14,7 +14,6 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views.follow_run import code_of_state, follow
 from failover.cli.views.journal_text import plan_title, record_change, workload
 from failover.cli.views.objects import object_changes
-from failover.model.plan import RunKind
 
 Row = dict[str, Any]
 
@@ -65,6 +64,8 @@ def domain_of(plan: Row) -> str:
 
 def confirmed_name(plan: Row) -> str:
     """What a person types to confirm a plan: its domain, or the one application that it is about."""
+    from failover.model.plan import RunKind
+
     parts = plan["applications"]
     one = len(parts) == 1 and RunKind(plan["run_kind"]).about_applications
     return str(parts[0]["application"]) if one else domain_of(plan)

@@ -1,6 +1,5 @@
 """Shows what `validate`, `rbac` and `vantage-token` find or make."""
 
-import asyncio
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -18,7 +17,6 @@ def validate(policies: Path, *, live: bool, state: Path, output: render.Format) 
 
     Returns the exit code; PolicyError passes through.
     """
-    from failover.cli.live_check import check_live, status_of
     from failover.health import expected
     from failover.policy import load, not_looked_at
     from failover.policy.lint.guards import losses_left_to_people
@@ -27,6 +25,10 @@ def validate(policies: Path, *, live: bool, state: Path, output: render.Format) 
     beside = [*result.left_out, *not_looked_at(policies, result.files, result.manifest_folders)]
     problems: list[dict[str, Any]] = []
     if live:
+        import asyncio
+
+        from failover.cli.live_check import check_live, status_of
+
         seen = status_of(state, result.policy)
         problems = asyncio.run(check_live(result.policy, seen, result.manifests.values()))
     found: dict[str, Any] = {
