@@ -1,11 +1,13 @@
 """Registers every command, and runs the command line. A plain `failover status` does without it: see `fast_status`."""
 
+import copy
 import os
 import sys
 from importlib import import_module
 from typing import Any
 
 import typer
+from typer.main import get_command_name
 
 from failover.cli import exit_codes
 from failover.cli.app import app
@@ -22,8 +24,9 @@ COMPLETION = ("--show-completion", "--install-completion")
 
 def run(name: str) -> int:
     """Run the command line as this program; returns the exit code. Stop and our own errors pass through."""
+    frame = app if _completing(name) else narrowed_to(sys.argv[1] if sys.argv[1:] else "")
     try:
-        result = app(prog_name=_program(name), standalone_mode=False)
+        result = frame(prog_name=_program(name), standalone_mode=False)
     except UsageError as error:
         error.message = str(error.message).replace("Value error, ", "")
         error.show()
@@ -33,8 +36,28 @@ def run(name: str) -> int:
     return int(result) if isinstance(result, int) else exit_codes.DONE
 
 
+def narrowed_to(word: str) -> typer.Typer:
+    """The application with only the command or group of this name; the whole one for any other word.
+
+    typer builds the options of every command that it is given, which takes a tenth of a short command's time.
+    """
+    narrow = copy.copy(app)
+    narrow.registered_groups = [item for item in app.registered_groups if item.name == word]
+    narrow.registered_commands = [
+        item
+        for item in app.registered_commands
+        if item.callback and (item.name or get_command_name(item.callback.__name__)) == word
+    ]
+    narrow.callback()(lambda: None)  # without a callback, typer takes a single command for the program itself
+    return narrow if narrow.registered_groups or narrow.registered_commands else app
+
+
+def _completing(name: str) -> bool:
+    """Whether a shell asks this program to complete a command line."""
+    return f"_{name.replace(' ', '_').replace('-', '_').upper()}_COMPLETE" in os.environ
+
+
 def _program(name: str) -> str:
     """`kubectl failover` for a person; for a shell that completes, the one word by which it knows the program."""
-    word = name.replace(" ", "-")
-    completing = f"_{word.replace('-', '_').upper()}_COMPLETE" in os.environ
-    return word if completing or any(item in COMPLETION for item in sys.argv) else name
+    for_shell = _completing(name) or any(item in COMPLETION for item in sys.argv)
+    return name.replace(" ", "-") if for_shell else name
