@@ -10,7 +10,7 @@ from typing import Any
 
 from failover.lab.nameserver.faults import Faults
 from failover.lab.processes import LabError, LabProcesses
-from failover.lab.providers import ProviderFaults
+from failover.lab.providers.shared import ProviderFaults
 
 Fault = Callable[[LabProcesses, str, bool, dict[str, Any]], None]
 NAME_SERVERS = {"0": 0, "primary": 0, "1": 1, "secondary": 1}

@@ -28,6 +28,7 @@ PROGRAMS = {
 """The programs of a lab, each the `main` of a module, which finds its arguments in `sys.argv`."""
 IMPORTED = (
     "failover.cli.commands.registry",
+    "failover.cli.processes",
     "failover.controller.adapters",
     "failover.controller.app",
     "failover.web.vantage",

@@ -17,8 +17,10 @@ import dns.tsig
 
 from failover.lab.control import listen
 from failover.lab.nameserver import Faults, NameServer, empty_zone
-from failover.lab.providers import CloudDNSFake, ProviderFaults, Route53Fake
 from failover.lab.providers.checkers import Checkers
+from failover.lab.providers.clouddns import CloudDNSFake
+from failover.lab.providers.route53 import Route53Fake
+from failover.lab.providers.shared import ProviderFaults
 from failover.lab.refusals import refusal_line
 
 CHECKED_EVERY_S = 1.0

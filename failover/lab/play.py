@@ -9,17 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from failover.lab.director import Director
+from failover.lab.fault_requests import ANSWER_FILE, LAB_FILE, REQUEST_FILE
 from failover.lab.faults import switch
 from failover.lab.presets import make_lab
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.scenario import Scenario, ScenarioError, load_scenario
-from failover.lab.topology import Lab, LabApplication, LabCluster, LabVantage
-from failover.model.codec import from_plain, to_plain
+from failover.model.codec import to_plain
 from failover.model.records import CAPABILITIES
 
 WriteLine = Callable[[str], None]
-LAB_FILE = "lab.json"
-"""This file is in a lab's folder while `lab up` runs there."""
 
 
 def play(
@@ -100,7 +98,7 @@ def up(
     lab = LabProcesses(make_lab(**dns_of(dns, weights=weights)), directory.resolve())
     try:
         lab.prepare()
-        for name in ("fault.request", "fault.answer"):  # requests to an earlier lab
+        for name in (REQUEST_FILE, ANSWER_FILE):  # requests to an earlier lab
             (lab.folder / name).unlink(missing_ok=True)
         (lab.folder / LAB_FILE).write_text(json.dumps(to_plain(lab.lab), indent=1))
         lab.start_world()
@@ -141,7 +139,7 @@ def _until_stopped(lab: LabProcesses, talk: WriteLine) -> None:
 
     signal.signal(signal.SIGTERM, end)
     signal.signal(signal.SIGINT, end)
-    asked = lab.folder / "fault.request"
+    asked = lab.folder / REQUEST_FILE
     while not ended:
         if asked.exists():
             text = asked.read_text()
@@ -164,40 +162,4 @@ def _answer_request(lab: LabProcesses, text: str, talk: WriteLine) -> None:
         answer["error"] = f"the lab cannot do this: {error!r}"
     draft = lab.folder / "fault.answering"
     draft.write_text(json.dumps(answer))
-    draft.rename(lab.folder / "fault.answer")
-
-
-def switch_fault(
-    directory: Path, kind: str, target: str, *, on: bool, options: dict[str, Any], talk: WriteLine
-) -> None:
-    """Ask the lab that runs in a directory to switch a fault. Raises ScenarioError if none runs there or it refuses."""
-    folder = directory.resolve()
-    if not (folder / LAB_FILE).exists():
-        raise ScenarioError(f"no lab runs in {folder}; `failover lab up {directory}` starts one")
-    number = time.time_ns()
-    pending, request = folder / f"fault.{number}", folder / "fault.request"
-    asked = {"id": number, "kind": kind, "target": target, "on": on, "options": options}
-    pending.write_text(json.dumps(asked))
-    pending.rename(request)
-    deadline = time.monotonic() + 10.0
-    while time.monotonic() < deadline:
-        answer = folder / "fault.answer"
-        if answer.exists():
-            found = json.loads(answer.read_text())
-            if found["id"] == number:
-                if found["error"]:
-                    raise ScenarioError(found["error"])
-                talk(f"fault {kind} {target} {'begins' if on else 'ends'}")
-                return
-        time.sleep(0.05)
-    request.unlink(missing_ok=True)  # the lab must not execute this request later
-    raise ScenarioError("the lab does not answer; does `failover lab up` still run?")
-
-
-def read_lab(folder: Path) -> Lab:
-    """Load the description of the lab in a directory."""
-    found: Lab = from_plain(Lab, json.loads((folder / LAB_FILE).read_text()))
-    return found
-
-
-__all__ = ["LabApplication", "LabCluster", "LabVantage", "play", "read_lab", "switch_fault", "up"]
+    draft.rename(lab.folder / ANSWER_FILE)

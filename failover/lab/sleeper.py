@@ -20,7 +20,6 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any
 
-from failover.controller import adapters
 from failover.model.permit import Permit
 from failover.model.ports import DNSZone
 from failover.model.records import ZoneChange
@@ -148,6 +147,8 @@ def outcomes_in(file: Path) -> dict[str, tuple[str, str]]:
 
 def main() -> None:
     """Intercept the zones that the controller opens, then run the shipped program."""
+    from failover.controller import adapters
+
     _, file, *arguments = sys.argv
     sleep, real = PauseBeforeChange(Path(file)), adapters.open_ports
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.lab.providers import CloudDNSFake
+from failover.lab.providers.clouddns import CloudDNSFake
 from failover.model.errors import LocalFault
 
 from .worlds import APEX, SHOP, ZONE, CloudDNSWorld, Route53World, record

@@ -23,7 +23,8 @@ import dns.zone
 from failover.dnszones import open_zone
 from failover.dnszones.rfc2136.zone import RFC2136Zone
 from failover.lab.nameserver import Faults, NameServer, empty_zone, new_key
-from failover.lab.providers import CloudDNSFake, Route53Fake
+from failover.lab.providers.clouddns import CloudDNSFake
+from failover.lab.providers.route53 import Route53Fake
 from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
 from failover.lab.simulation.simulated_ports import SimZonePort
 from failover.lab.simulation.simulated_targets import SimZone

@@ -11,8 +11,8 @@ from typer.testing import CliRunner
 from failover.cli.commands.registry import app
 from failover.lab.faults import FAULTS
 from failover.lab.play import dns_of
-from failover.lab.providers import Route53Fake
 from failover.lab.providers.checkers import Checkers, passes
+from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.route53_checks import HealthCheck
 from failover.lab.scenario import ScenarioError
 

@@ -96,7 +96,7 @@ def lab_fault(
     directory: Annotated[Path, typer.Option("--lab", help="The lab's directory.")] = Path("failover-lab"),
 ) -> None:
     """Switch a fault on or off in a running lab."""
-    from failover.lab.play import switch_fault
+    from failover.lab.fault_requests import switch_fault
 
     switch_fault(directory, fault, target, on=not off, options=_options(option or []), talk=render.talk)
 
