@@ -109,6 +109,45 @@ def test_nothing_on_the_path_of_status_imports_an_sdk(tmp_path: Path) -> None:
     assert done.stdout.strip() == "[]"
 
 
+@pytest.mark.parametrize(
+    ("modules", "needless"),
+    [
+        pytest.param(
+            [
+                f"cli.views.{name}"
+                for name in ("status_tables", "explain", "history", "plan", "survivability")
+            ],
+            {"asyncio", "dns", "yaml", "failover.model.policy"},
+            id="commands that ask a controller or read its store",
+        ),
+        pytest.param(["lab.fault_requests"], {"asyncio", "dns", "failover.model.policy"}, id="lab fault"),
+        pytest.param(["lab.play"], set(), id="lab run and lab up"),
+    ],
+)
+def test_light_commands_import_no_heavy_package(modules: list[str], needless: set[str]) -> None:
+    heavy = {"aiohttp", "boto3", "kubernetes", "numpy", "pydantic"}
+    heavy |= {"failover.controller", "failover.planner", "failover.policy"}
+    names = ", ".join(f"failover.{name}" for name in ("cli.commands.registry", *modules))
+    done = subprocess.run(
+        [sys.executable, "-c", f"import sys, {names}; print(*sys.modules)"],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert (heavy | needless) & set(done.stdout.split()) == set()
+
+
+def test_only_the_command_that_is_named_is_built() -> None:
+    from typer.main import get_group
+
+    from failover.cli.commands import registry
+
+    whole = list(get_group(registry.app).commands)
+    for word in whole:
+        assert list(get_group(registry.narrowed_to(word)).commands) == [word]
+    assert list(get_group(registry.narrowed_to("nonsense")).commands) == whole
+
+
 def test_the_quick_way_to_status_knows_exactly_the_options_that_the_frame_knows() -> None:
     from typer.main import get_command
 
