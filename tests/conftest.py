@@ -63,6 +63,8 @@ settings.load_profile(
 
 def pytest_configure(config: pytest.Config) -> None:
     collect_garbage_rarely()
+    # Tests bring their own authorities. aiohttp parses the system's bundle twice in every process that imports it.
+    os.environ["SSL_CERT_FILE"] = os.devnull
     config.addinivalue_line("markers", "servers: needs a real server (BIND 9 or Kubernetes) on this machine")
     config.addinivalue_line(
         "markers", "wallclock: goes by real time; starts a lab or a server, or talks to one"
