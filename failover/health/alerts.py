@@ -75,7 +75,7 @@ def _about(verdict: Verdict, state: HealthState, policy: Policy, now: Now) -> It
     lasting_s = now.mono - history.since_mono
     patient = lasting_s >= PATIENCE_INTERVALS * policy.fleet.timing.interval_s
     cold = state.warm_cause is not None
-    code = verdict.kind.value.lower().replace("_", "-")
+    code = verdict.kind.lower().replace("_", "-")
     if verdict.kind is VerdictKind.PATH_PROBLEM:
         if patient:
             yield _Found(code=code, subject=subject, sentence=verdict.sentence, page=True)
@@ -85,8 +85,8 @@ def _about(verdict: Verdict, state: HealthState, policy: Policy, now: Now) -> It
             yield _Found(code=code, subject=subject, sentence=verdict.sentence)
     elif verdict.kind is not VerdictKind.HEALTHY:
         yield _Found(code=code, subject=subject, sentence=verdict.sentence, page=verdict.confirmed)
-    failing = any(str(item.cluster) == subject for item in state.intermittent)
-    if not failing:
+    failing = subject in [item.cluster for item in state.intermittent]
+    if verdict.missed_percent and not failing:
         yield from _gray(verdict, policy)
     if verdict.hold_down_until is not None:
         until = f"{verdict.hold_down_until:%Y-%m-%d %H:%M:%S} UTC"

@@ -76,13 +76,13 @@ def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Ju
     state = note_hidden(state, touched, inputs.readings, now.mono)
     state, up_votes = _judge_all(state, touched, inputs.readings, now)
     state = update_intermittent(state, now)
-    judgement = Judgement(verdicts=tuple(item.verdict for item in state.judged.values()))
+    verdicts = tuple([item.verdict for item in state.judged.values()])
     frozen = state.freeze is not None
-    state = update_freeze(state, judgement, policy, up_votes, now, inputs.moved_away)
+    state = update_freeze(state, Judgement(verdicts=verdicts), policy, up_votes, now, inputs.moved_away)
     if frozen and state.freeze is None:
         state = warmup.restart(state, now, "un-freeze")
     judgement = Judgement(
-        verdicts=judgement.verdicts,
+        verdicts=verdicts,
         freeze=state.freeze,
         warm_up=warmup.describe(state, policy, now),
         suspect_vantages=tuple(
@@ -193,14 +193,14 @@ def _judge_cluster(
     confirm_clocks: dict[SignalKey, float],
 ) -> None:
     """Judges all subjects of one cluster. They share its control plane, which is counted once."""
-    cluster = watched.subjects[0]
-    last = round_.state.judged.get(cluster)
+    state, timing, now_mono = round_.state, round_.layout.policy.fleet.timing, round_.now.mono
+    last = state.judged.get(watched.subjects[0])
     control_key = watched.control_key
     control = round_.control(watched, seats, last.control if last else None)
     control_clock = round_.clock(control_key, control)
     _set(confirm_clocks, control_key, control_clock)
     for subject, data_key in zip(watched.subjects, watched.data_keys, strict=True):
-        last, before = round_.state.judged.get(subject), round_.state.histories.get(subject)
+        last, before = state.judged.get(subject), state.histories.get(subject)
         if last is not None and before is not None and round_.still_valid(last, data_key, control):
             judged[subject], histories[subject] = last, before
             continue
@@ -208,9 +208,9 @@ def _judge_cluster(
         data_clock = round_.clock(data_key, data)
         _set(confirm_clocks, data_key, data_clock)
         kind = _kind(round_, subject, before, data, control)
-        history = note_verdict(before, kind, round_.layout.policy.fleet.timing, round_.now.mono)
+        history = note_verdict(before, kind, timing, now_mono)
         if subject.application is None and subject.cluster in round_.intermittent:
-            history = hold_down(history, round_.layout.policy.fleet.timing, round_.now.mono)
+            history = hold_down(history, timing, now_mono)
         histories[subject] = history
         verdict = _verdict(round_, subject, kind, history, data, control, (data_clock, control_clock))
         judged[subject] = Judged(
@@ -244,6 +244,8 @@ def _kind(
 
 def _breached(round_: _Round, before: History | None, data: Tally) -> bool:
     """Did too many probes miss the objective? A DEGRADED subject must come well below the limit to recover."""
+    if not data.lingering_percent and not data.missed_percent:
+        return False
     limit = round_.layout.policy.fleet.timing.objective.errors_percent
     if before is not None and before.kind is VerdictKind.DEGRADED:
         return data.lingering_percent > limit * RECOVERY_FRACTION
@@ -270,6 +272,7 @@ def _verdict(
         now_mono=now.mono,
     )
     hold = history.hold_until if held(history, now.mono) else None
+    missed = data.lingering_percent if kind is VerdictKind.DEGRADED else data.missed_percent
     return Verdict(
         subject=subject,
         kind=kind,
@@ -288,9 +291,7 @@ def _verdict(
         hold_down_until=None if hold is None else state.wall(hold),
         dissent_possible=proof.dissent_possible,
         data_confirmed=proof.data_confirmed,
-        missed_percent=round(
-            data.lingering_percent if kind is VerdictKind.DEGRADED else data.missed_percent, 1
-        ),
+        missed_percent=round(missed, 1) if missed else 0.0,
     )
 
 
@@ -298,10 +299,10 @@ def _valid_until(round_: _Round, verdict: Verdict, history: History, data: Tally
     """Until when the verdict stays the same without new observations. An outage is judged every time."""
     if verdict.kind.no_longer_serves:
         return round_.now.mono
-    ends = [data.fresh_until, control.fresh_until]
+    until = min(data.fresh_until, control.fresh_until)
     if verdict.hold_down_until is not None and history.hold_until is not None:
-        ends.append(history.hold_until)
-    return min(ends)
+        return min(until, history.hold_until)
+    return until
 
 
 def _silent(state: HealthState, now: Now) -> tuple[VantageName, ...]:

@@ -98,7 +98,7 @@ def note_returned(
     state: HealthState, judgement: Judgement, policy: Policy, moved_away: Collection[RegionName]
 ) -> HealthState:
     """Notes which of the regions that were moved away from have been healthy since: they count again when they fail."""
-    if not moved_away and not state.returned:
+    if state.returned == frozenset(moved_away):
         return state
     returned = frozenset(moved_away) & (state.returned | _healthy(judgement, policy))
     return state if returned == state.returned else structs.replace(state, returned=returned)
@@ -132,6 +132,8 @@ def update_freeze(
     state = note_returned(state, judgement, policy, moved_away)
     if state.warm_cause is not None:
         return state if state.calm_since_mono is None else structs.replace(state, calm_since_mono=None)
+    if state.freeze is None and all(verdict.kind.serves for verdict in judgement.verdicts):
+        return state
     known = frozenset(moved_away) - state.returned
     wrong = {
         region: item
@@ -139,9 +141,9 @@ def update_freeze(
         if region not in known
     }
     at_once = frozenset(wrong)
-    if state.freeze is None:
-        at_once = failed_at_once(wrong, policy.fleet.timing.evidence_max_age_s)
     limit = policy.correlated_limit
+    if state.freeze is None and len(wrong) > limit:
+        at_once = failed_at_once(wrong, policy.fleet.timing.evidence_max_age_s)
     if len(at_once) > limit:
         regions = tuple(sorted(at_once))
         grounds = "; ".join(f"{region} ({wrong[region].reason})" for region in regions)

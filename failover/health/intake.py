@@ -144,18 +144,18 @@ def take_in(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, 
             continue
         measured = min(received.measured_mono, received.received_mono, now.mono)
         before = boots.get(name)
-        boots[name] = _boot(before, observation, measured)
-        if boots[name].current != observation.boot_id:
+        after = boots[name] = _boot(before, observation, measured)
+        if after.current != observation.boot_id:
             continue
-        if boots[name] is not before:
+        if after is not before:
             seen[name] = max(seen.get(name, NEVER), received.received_mono)
         subject = observation.subject
         key: SignalKey = (subject.cluster, subject.application or "", observation.signal)
         if state.layout.definitions.get(key) != observation.definition:
             continue
-        if key not in touched:
-            touched[key] = dict(state.series.get(key, {}))
-        by_vantage = touched[key]
+        by_vantage = touched.get(key)
+        if by_vantage is None:
+            by_vantage = touched[key] = dict(state.series.get(key, {}))
         by_vantage[name] = extend(
             by_vantage.get(name),
             observation,
@@ -198,17 +198,18 @@ def _watched(entry: ClusterEntry, policy: Policy, own: set[tuple[str, str]]) -> 
 def _in_order(received: tuple[Received, ...]) -> list[Received]:
     """Sorted by vantage, boot (oldest observation first) and sequence, so that the order of arrival does not matter."""
     began: dict[tuple[str, str], float] = {}
-    received = tuple(item for item in received if math.isfinite(item.measured_mono))
-    for item in received:
+    finite = [item for item in received if math.isfinite(item.measured_mono)]
+    for item in finite:
         boot = (item.observation.vantage, item.observation.boot_id)
-        began[boot] = min(began.get(boot, math.inf), item.measured_mono)
+        if item.measured_mono < began.get(boot, math.inf):
+            began[boot] = item.measured_mono
 
     def place(item: Received) -> tuple[str, float, str, int, float]:
         observation = item.observation
         vantage, boot = observation.vantage, observation.boot_id
         return vantage, began[vantage, boot], boot, observation.sequence, item.measured_mono
 
-    return sorted(received, key=place)
+    return sorted(finite, key=place)
 
 
 def _boot(boots: Boots | None, observation: Observation, measured_mono: float) -> Boots:

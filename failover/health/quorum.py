@@ -86,7 +86,8 @@ def tally(
     outside: list[Sight] = []
     downs: list[Sight] = []
     failing: list[Sight] = []
-    ups = outside_ups = voting_outside = 0
+    views: list[VoteView] = []
+    ups = outside_ups = voting_outside = missed = 0
     last_success, fresh_until = NEVER, FOREVER
     for seat, last in zip(seats, known, strict=True):
         found = series.get(seat.vantage)
@@ -94,10 +95,12 @@ def tally(
             last = _look(signal, seat, found, timing, now_mono)
         sight = last
         sights.append(sight)
+        views.append(sight.view)
         if sight.until < fresh_until:
             fresh_until = sight.until
         if not sight.counts:
             continue
+        missed += sight.missed
         vote = sight.view.vote
         if vote is up:
             ups += 1
@@ -112,22 +115,17 @@ def tally(
             if found is not None and found.last_success is not None and found.last_success > last_success:
                 last_success = found.last_success
     state = state_of(len(downs), ups, outside_ups, quorum)
-    missed_percent = _missed_percent(sights)
+    # Failures without a success between them may be a starting outage. One success in between makes them an error share.
+    missed_percent = _missed_percent(sights) if missed else 0.0
     witnesses = sum(map(_missed, sights)) if missed_percent else 0
     return Tally(
-        view=SignalView(
-            signal=signal,
-            state=state,
-            votes=tuple([sight.view for sight in sights]),
-            quorum=quorum,
-            configured=len(seats),
-        ),
+        view=SignalView(signal=signal, state=state, votes=tuple(views), quorum=quorum, configured=len(seats)),
         confirm_floor=_confirm_floor(failing, downs, outside, state, quorum, timing),
         first_failure=_first_failure(failing, last_success) if failing else None,
         last_success=None if last_success == NEVER else last_success,
         voting_outside=voting_outside,
         up_votes=ups,
-        evidence=tuple([_evidence(sight, signal) for sight in failing]),
+        evidence=tuple([_evidence(sight, signal) for sight in failing]) if failing else (),
         fresh_until=fresh_until,
         missed_percent=missed_percent if witnesses >= quorum else 0.0,
         lingering_percent=missed_percent if witnesses >= min(LINGERING_WITNESSES, quorum) else 0.0,
@@ -148,7 +146,8 @@ def state_of(downs: int, ups: int, outside_ups: int, quorum: int) -> SignalState
 
 def _look(signal: Signal, seat: Seat, found: Series | None, timing: Timing, now_mono: float) -> Sight:
     view = vote_of(seat, found, signal, now_mono, timing)
-    inside = signal is Signal.DATA_PLANE and not seat.outside
+    data_plane = signal is Signal.DATA_PLANE
+    inside = data_plane and not seat.outside
     if found is None or found.latest is None or seat.cordoned or inside:
         return Sight(seat=seat, series=found, view=view, counts=False, fresh=False, until=FOREVER)
     limit = timing.evidence_max_age_s
@@ -157,7 +156,7 @@ def _look(signal: Signal, seat: Seat, found: Series | None, timing: Timing, now_
     if view.vote is Vote.UP:
         ends.append(found.up_until(timing))
     missed, going_on, samples = 0, 0, 0.0
-    if fresh and not seat.abstains and signal is Signal.DATA_PLANE:
+    if fresh and not seat.abstains and data_plane:
         window = timing.objective.window_s
         samples = min(window, found.measured_mono - found.began) / timing.interval_s + 1
         if found.bad:
@@ -215,7 +214,7 @@ def _confirm_floor(
     """
     if not failing and not downs:
         return None
-    witnesses = sum(sight.seat.outside for sight in failing)
+    witnesses = sum([sight.seat.outside for sight in failing])
     if starts_with_failures(timing, outside=witnesses, quorum=quorum):
         return _last_success_ended(outside, timing)
     return _down_floor(downs, outside, state, quorum, timing)
@@ -281,9 +280,6 @@ def _missed(sight: Sight) -> bool:
 
 
 def _missed_percent(sights: Sequence[Sight]) -> float:
-    # Failures without a success between them may be a starting outage. One success in between makes them an error share.
-    if not any(sight.missed for sight in sights):
-        return 0.0
     missed = sum(sight.missed + sight.going_on for sight in sights)
     samples = sum(sight.samples for sight in sights)
     return 0.0 if samples < SAMPLES_MIN else min(100.0, 100.0 * missed / samples)

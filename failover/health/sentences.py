@@ -13,15 +13,15 @@ def sentence_for(
     subject: Subject, kind: VerdictKind, data: Tally, control: Tally, proof: Confirmation, now_mono: float
 ) -> str:
     """One sentence about one subject, for `status`, `explain` and events."""
+    ups = f"{data.up_votes} of {data.view.configured} vantages reach {subject}"
+    if kind is VerdictKind.HEALTHY:
+        return f"{ups} and {_read(control.view)}" if control.read else f"{ups} and its control plane is up"
     if kind.no_longer_serves:
         return _failing(subject, kind, data, proof, now_mono)
     if kind is VerdictKind.PATH_PROBLEM:
         return _split(subject, data.view)
     if kind is VerdictKind.UNKNOWN:
         return _unknown(subject, data.view)
-    ups = f"{_vantages(data.view, Vote.UP)} reach {subject}"
-    if kind is VerdictKind.HEALTHY:
-        return f"{ups} and {_read(control.view)}" if control.read else f"{ups} and its control plane is up"
     if kind is VerdictKind.CONTROL_PLANE_DOWN:
         downs = f"{_count(control.view, Vote.DOWN)} of {control.view.configured} vantages"
         return f"{ups}, but its control plane is down (seen by {downs}): {STAYS}"
@@ -101,7 +101,8 @@ def _outcomes(view: SignalView) -> str:
     seen: list[str] = [
         vote.outcome for vote in view.votes if vote.outcome is not None and vote.vote is Vote.DOWN
     ]
-    return ", ".join(sorted(set(seen), key=lambda name: (-seen.count(name), name)))
+    ways = set(seen)
+    return ", ".join(sorted(ways, key=lambda name: (-seen.count(name), name)) if len(ways) > 1 else ways)
 
 
 def duration(seconds: float) -> str:

@@ -103,20 +103,24 @@ def extend(
     elif series.boot_id == observation.boot_id and observation.sequence <= series.sequence:
         return series
     outcome = observation.outcome
-    counts = outcome is not Outcome.LOCAL and not (excused and outcome.counts_as_failure)
+    succeeded = outcome is Outcome.OK
+    counts = succeeded or (not excused and outcome.counts_as_failure)
     if counts and _broken_off(series, measured_mono, timing):
         series = _anew(series, timing)
     seen, counted = (series.seen, series.counted) if series.warm_up_id == warm_up_id else (0, 0)
     since_cause = measured_mono >= warm_since_mono
     changes: dict[str, Any] = {}
     if counts:
-        streak = _success if outcome is Outcome.OK else _failure
+        streak = _success if succeeded else _failure
         changes = streak(series, measured_mono, timing)
-        changes |= _objective(series, observation, measured_mono, timing)
-        changes["latest"], changes["measured_mono"] = observation, measured_mono
-        if series.failing is not None or outcome is not Outcome.OK:
+        began = measured_mono if series.began == NEVER else series.began
+        changes["latest"], changes["measured_mono"], changes["began"] = observation, measured_mono, began
+        missed = not succeeded or observation.partly or _is_slow(observation, timing)
+        if missed or series.bad:
+            changes["bad"] = _bad(series, measured_mono, timing, missed=missed)
+        if series.failing is not None or not succeeded:
             known = series.failing if series.warm_up_id == warm_up_id else None
-            changes["failing"] = _failing(series, known, observation, measured_mono, changes["began"], timing)
+            changes["failing"] = _failing(series, known, observation, measured_mono, began, timing)
     return structs.replace(
         series,
         boot_id=observation.boot_id,
@@ -150,22 +154,20 @@ def _failing(
     )
 
 
-def _objective(
-    series: Series, observation: Observation, measured_mono: float, timing: Timing
-) -> dict[str, Any]:
-    """Counts the probe towards the objective; it misses the objective by failing or by being slow."""
-    objective = timing.objective
-    slow = objective.latency_ms is not None and observation.latency_ms > objective.latency_ms
-    missed = slow or observation.partly or not observation.outcome.is_success
-    began = measured_mono if series.began == NEVER else series.began
-    if not missed and not series.bad:
-        return {"began": began}
-    bad = tuple(at for at in series.bad if at > measured_mono - objective.window_s)
+def _is_slow(observation: Observation, timing: Timing) -> bool:
+    limit_ms = timing.objective.latency_ms
+    return limit_ms is not None and observation.latency_ms > limit_ms
+
+
+def _bad(series: Series, measured_mono: float, timing: Timing, *, missed: bool) -> tuple[float, ...]:
+    """The probes within the objective's window that missed it, by failing or by being slow. `missed`: this one did."""
+    oldest = measured_mono - timing.objective.window_s
+    bad = tuple([at for at in series.bad if at > oldest])
     if missed:
-        return {"began": began, "bad": (*bad, measured_mono)}
+        return (*bad, measured_mono)
     # A streak of failures that gave a "down" vote was an outage and is not counted as an error share afterwards.
     outage = min(len(bad), series.failures) if series.failures >= timing.fall else 0
-    return {"began": began, "bad": bad[: len(bad) - outage]}
+    return bad[: len(bad) - outage]
 
 
 def forgive(series: Series) -> Series:

@@ -56,20 +56,14 @@ def _abstains(
 
 def vote_of(seat: Seat, series: Series | None, signal: Signal, now_mono: float, timing: Timing) -> VoteView:
     """The vote of one vantage, with the observation behind it. An unknown vote says why."""
+    reason = INSIDE if not seat.outside and signal is Signal.DATA_PLANE else seat.abstains
     if series is None or series.latest is None:
-        reason = INSIDE if signal is Signal.DATA_PLANE and not seat.outside else seat.abstains
         if not reason:
             reason = "no probe result yet" if series is None else "only local faults so far"
         return VoteView(vantage=seat.vantage, vote=Vote.UNKNOWN, reason=reason)
-    vote, reason = Vote.UNKNOWN, ""
-    if signal is Signal.DATA_PLANE and not seat.outside:
-        reason = INSIDE
-    elif seat.abstains:
-        reason = seat.abstains
-    else:
-        vote = series.vote(now_mono, timing)
-        if vote is Vote.UNKNOWN:
-            reason = _undecided(series, now_mono, timing)
+    vote = Vote.UNKNOWN if reason else series.vote(now_mono, timing)
+    if not reason and vote is Vote.UNKNOWN:
+        reason = _undecided(series, now_mono, timing)
     return VoteView(
         vantage=seat.vantage,
         vote=vote,

@@ -4,13 +4,9 @@ A vantage is ready when each of its probes has reported `rise` times since then,
 Acting earlier could take missing data for a fleet that is down.
 """
 
-from collections.abc import Iterator
-
 from msgspec import structs
 
-from failover.health.series import Series
 from failover.health.state import HealthState
-from failover.model.ids import VantageName
 from failover.model.observation import Signal
 from failover.model.policy import Policy
 from failover.model.time import Now
@@ -57,12 +53,14 @@ def describe(state: HealthState, policy: Policy, now: Now) -> WarmUp | None:
 
 def _ready(state: HealthState, policy: Policy, now: Now) -> int:
     timing = policy.fleet.timing
+    judged = [by_vantage for key, by_vantage in state.series.items() if key[2] in JUDGED_SIGNALS]
     ready = 0
     for vantage in policy.fleet.vantages:
         fed = [
             series
-            for series in _series_of(state, vantage.name)
-            if now.mono - series.heard_mono <= timing.evidence_max_age_s
+            for by_vantage in judged
+            if (series := by_vantage.get(vantage.name)) is not None
+            and now.mono - series.heard_mono <= timing.evidence_max_age_s
         ]
         counts = [
             series for series in fed if series.warm_up_id == state.warm_up_id and series.seen >= timing.rise
@@ -70,10 +68,3 @@ def _ready(state: HealthState, policy: Policy, now: Now) -> int:
         if fed and len(counts) == len(fed) and any(series.counted >= timing.rise for series in fed):
             ready += 1
     return ready
-
-
-def _series_of(state: HealthState, vantage: VantageName) -> Iterator[Series]:
-    for key, by_vantage in state.series.items():
-        found = by_vantage.get(vantage)
-        if found is not None and key[2] in JUDGED_SIGNALS:
-            yield found

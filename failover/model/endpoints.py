@@ -11,7 +11,7 @@ def is_reachable(entry: ClusterEntry) -> bool:
 
 def has_endpoint(fleet: Fleet, cluster: ClusterName) -> bool:
     """The same by name; True for a cluster that the fleet no longer has."""
-    return all(is_reachable(entry) for entry in fleet.clusters if entry.name == cluster)
+    return cluster not in fleet.region_of or is_reachable(fleet.cluster(cluster))
 
 
 def no_endpoint(cluster: ClusterName) -> str:

@@ -50,7 +50,10 @@ class Outcome(StrEnum):
     @property
     def counts_as_failure(self) -> bool:
         """May count towards down. `local` is our fault and never does (I5)."""
-        return self not in (Outcome.OK, Outcome.LOCAL)
+        return self not in _NO_FAILURES
+
+
+_NO_FAILURES = (Outcome.OK, Outcome.LOCAL)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,7 +89,7 @@ class ProbeDefinition:
     @property
     def key(self) -> tuple[str, str, str]:
         """Identifies the series of observations: cluster, application, signal."""
-        return (*self.subject.key, self.signal.value)
+        return (self.subject.cluster, self.subject.application or "", str(self.signal))
 
     def by_address(self) -> "tuple[ProbeDefinition, ...]":
         """One definition for each address of the endpoint."""

@@ -236,10 +236,11 @@ class Fleet:
 
     def cluster(self, name: ClusterName) -> ClusterEntry:
         """The entry of a cluster. Raises KeyError."""
-        for entry in self.clusters:
-            if entry.name == name:
-                return entry
-        raise KeyError(name)
+        return self._by_name[name]
+
+    @cached_property
+    def _by_name(self) -> Mapping[ClusterName, ClusterEntry]:
+        return {entry.name: entry for entry in self.clusters}
 
     def regions(self) -> tuple[RegionName, ...]:
         return self._regions
@@ -255,11 +256,8 @@ class Fleet:
 
     def domains(self) -> Iterator[Domain]:
         """Every node of the tree once, widest first."""
-        seen: dict[Domain, None] = {}
-        for level in range(4):
-            for entry in self.clusters:
-                seen.setdefault(entry.domains()[level])
-        yield from seen
+        paths = [entry.domains() for entry in self.clusters]
+        yield from dict.fromkeys(path[level] for level in range(4) for path in paths)
 
     def clusters_in(self, domain: Domain) -> tuple[ClusterEntry, ...]:
         return tuple(entry for entry in self.clusters if domain in entry.domains())
