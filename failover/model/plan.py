@@ -54,7 +54,7 @@ class RunKind(StrEnum):
     @property
     def answers_loss(self) -> bool:
         """Something was lost: this run may not wait. Every other kind was planned, and gives way to it."""
-        return self in (RunKind.EVACUATION, RunKind.STEERING)
+        return self in _ANSWER_LOSS
 
     @property
     def about_names(self) -> bool:
@@ -64,12 +64,16 @@ class RunKind(StrEnum):
     @property
     def removes_objects(self) -> bool:
         """It deletes Kubernetes objects or lets go of them, which nothing but a person's word may do (I36)."""
-        return self in (RunKind.DELETION, RunKind.PRUNE, RunKind.HANDOVER)
+        return self in _REMOVE_OBJECTS
 
     @property
     def about_applications(self) -> bool:
         """It concerns applications wherever they are, and no domain."""
         return self is RunKind.DEPLOY or self.removes_objects
+
+
+_ANSWER_LOSS = (RunKind.EVACUATION, RunKind.STEERING)
+_REMOVE_OBJECTS = (RunKind.DELETION, RunKind.PRUNE, RunKind.HANDOVER)
 
 
 def _grouped(steps: Iterable[Step], key: Callable[[Step], str]) -> Mapping[str, tuple[Step, ...]]:

@@ -25,17 +25,17 @@ class Resources:
 
     def by_name(self) -> dict[str, int]:
         """Amounts by name."""
-        return dict(self.amounts())
+        return {CPU: self.cpu_m, MEMORY: self.memory, PODS: self.pods, **dict(self.extended)}
 
     @classmethod
     def of(cls, amounts: Mapping[str, int]) -> "Resources":
         """From amounts by name; missing names count as 0."""
-        known = (CPU, MEMORY, PODS)
+        extended = [item for item in amounts.items() if item[0] not in (CPU, MEMORY, PODS)]
         return cls(
             cpu_m=amounts.get(CPU, 0),
             memory=amounts.get(MEMORY, 0),
             pods=amounts.get(PODS, 0),
-            extended=tuple(sorted((name, amount) for name, amount in amounts.items() if name not in known)),
+            extended=tuple(sorted(extended)),
         )
 
     @property

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from fractions import Fraction
+from functools import lru_cache
 
 from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
@@ -25,4 +26,11 @@ def running(parts: Iterable[ApplicationPlan], workload: WorkloadRef) -> int:
 
 def movable(replicas: int, share: float) -> int:
     """The share of these replicas, rounded down, but at least 1: a small share must not pin small workloads."""
-    return max(1, int(Fraction(str(share)) * replicas))
+    exact = _as_written(share)
+    return max(1, replicas * exact.numerator // exact.denominator)
+
+
+@lru_cache(maxsize=16)
+def _as_written(share: float) -> Fraction:
+    """The decimal number of the policy: as a float, 0.29 of 100 replicas is less than 29."""
+    return Fraction(str(share))

@@ -22,6 +22,7 @@ class FleetView:
     """Snapshot, policy and request of one plan, with indexes. Built by `view_fleet`, never changed.
 
     `creations`: objects that clusters lack and could get; their workloads are among `states`, with 0 replicas.
+    `has_waiting_replicas`: False only if no inventory shows a replica that is not ready.
     `overrides_used`: rules that would have refused something and that a person overrode; filled while the plan is made.
     """
 
@@ -39,6 +40,7 @@ class FleetView:
     demands: dict[tuple[ApplicationName, WorkloadRef], Demand]
     owners: dict[tuple[RecordType, str], tuple[ClusterName, ...]]
     published: dict[tuple[RecordType, ClusterName], tuple[str, ...]]
+    has_waiting_replicas: bool = True
     creations: Creations = field(default_factory=Creations)
     overrides_used: set[str] = field(default_factory=set)
 
@@ -199,6 +201,7 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
         demands={(demand.application, demand.workload): demand for demand in snapshot.demands},
         owners=owners,
         published=published,
+        has_waiting_replicas=any(state.waiting for state in states.values()),
         creations=made,
     )
 
@@ -255,5 +258,6 @@ def published_values(
             (RecordType.AAAA, entry.ipv6),
             (RecordType.CNAME, hostname),
         ):
-            values[(record_type, entry.name)] = tuple(canonical_value(record_type, value) for value in raw)
+            canonical = [canonical_value(record_type, value) for value in raw] if raw else ()
+            values[(record_type, entry.name)] = tuple(canonical)
     return values

@@ -213,7 +213,7 @@ def candidates(
             notes[f"{rule.cluster} cannot take {workload.ref}: {remedy}"] = None
             continue
         later = preference(fleet, rule.cluster) * GROUPS
-        found[rule.cluster] = (replace(rule, group=rule.group + later), state)
+        found[rule.cluster] = (replace(rule, group=rule.group + later) if later else rule, state)
     return found
 
 

@@ -333,6 +333,8 @@ def _with_sources(
         for step in steps
         if isinstance(step, ScaleStep) and step.cluster in fleet.sources
     }
+    if not after:
+        return placements
     return tuple(
         replace(row, after=after[(row.cluster, row.workload)], reason="source: stopped")
         if (row.cluster, row.workload) in after

@@ -50,6 +50,8 @@ class StepOrder:
         """Shed, add replicas, wait for the floor, change records, wait for the rest; a drain then waits for the old
         TTL and releases.
         """
+        if self._is_idle():
+            return ()
         shed = self._shed()
         grow = [step for move in self.moves if not move.single for step in self._grow(move)]
         waits = self._waits(tuple(ids(grow)), single=False)
@@ -66,6 +68,12 @@ class StepOrder:
         ordered += [] if self.traffic_first else records
         ordered += [*waits[1:], *waits_single[1:], *release]
         return tuple(ordered)
+
+    def _is_idle(self) -> bool:
+        """After a loss, no replica and no name changes: so it is for as long as an outage lasts that was answered."""
+        changes = self.traffic.changes or self.sheds or self.placed_elsewhere
+        scales = any(move.additions or move.taken_back for move in self.moves)
+        return self.fleet.unplanned and not changes and not scales
 
     def _shed(self) -> list[Step]:
         """Later tiers give up replicas first, so that others can grow into their room. Some of these find a place
@@ -224,6 +232,8 @@ class StepOrder:
 
         Where `hold` needs new clusters to reach the floor, all names wait for it and change once.
         """
+        if not self.traffic.changes:
+            return []
         names = ", ".join(sorted(self.fleet.sources))
         moves = f"moves clients from {names} to the remaining clusters"
         holds = self.application.on_shortage is OnShortage.HOLD and not self._floor_is_ready()

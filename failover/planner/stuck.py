@@ -23,6 +23,9 @@ Stuck = Mapping[ClusterName, tuple[WaitingReplicas, ...]]
 def stuck_in(fleet: FleetView, application: Application, workload: Workload) -> Stuck:
     """The stuck replicas of a workload in clusters that may keep it. An old inventory shows nothing of the present."""
 
+    if not fleet.has_waiting_replicas:
+        return {}
+
     def seen(cluster: ClusterName, ref: WorkloadRef) -> Seen | None:
         state = fleet.state(cluster, ref)
         known = state is not None and fleet.carries(cluster) and fleet.fresh(cluster)

@@ -37,8 +37,11 @@ def target_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
 
     A person overrides each reason by name. The cluster then counts with its last known inventory.
     """
-    found = (check(fleet, entry) for check in (_unhealthy, _cordoned, _held_down, _inventory, _capacity))
-    return next((refusal for refusal in found if refusal is not None and not fleet.overridden(refusal)), None)
+    for check in (_unhealthy, _cordoned, _held_down, _inventory, _capacity):
+        refusal = check(fleet, entry)
+        if refusal is not None and not fleet.overridden(refusal):
+            return refusal
+    return None
 
 
 def _unhealthy(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
@@ -97,6 +100,8 @@ def _cordoned(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
 
 def cordon_of(entry: ClusterEntry, cordons: tuple[Cordon, ...]) -> Cordon | None:
     """The first cordon, by name, on the cluster or on a domain that contains it."""
+    if not cordons:
+        return None
     names = {text for domain in entry.domains() for text in (domain.name, str(domain))}
     found = [cordon for cordon in cordons if cordon.target in names]
     return min(found, key=lambda cordon: (cordon.target, cordon.by, cordon.reason), default=None)

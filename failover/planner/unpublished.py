@@ -15,9 +15,13 @@ def clusters_without_traffic(
 
     Empty if a zone is unknown, or if a name publishes one cluster at a time: the others are its reserve.
     """
-    if any(publishes_one(name) or name.zone not in fleet.zones for name in application.dns):
+    moved = {
+        cluster
+        for cluster, name in fleet.snapshot.away
+        if name == application.name and cluster not in fleet.sources and targets.get(cluster) is not None
+    }
+    if not moved or any(publishes_one(name) or name.zone not in fleet.zones for name in application.dns):
         return frozenset()
-    listed = {cluster for name in application.dns for cluster in name.clusters} - fleet.sources
+    listed = {cluster for name in application.dns for cluster in name.clusters}
     held = {cluster for name in application.dns for cluster in clusters_behind(fleet, name)}
-    moved = {cluster for cluster, name in fleet.snapshot.away if name == application.name}
-    return frozenset(cluster for cluster in (listed - held) & moved if targets.get(cluster) is not None)
+    return frozenset((listed - held) & moved)

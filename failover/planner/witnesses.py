@@ -8,7 +8,7 @@ invisible.
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from failover.model.endpoints import is_reachable
+from failover.model.endpoints import has_endpoint
 from failover.model.ids import RegionName, VantageName
 from failover.model.policy import Fleet
 from failover.model.time import Now
@@ -48,7 +48,7 @@ def blind_vantages(
     found: dict[RegionName, dict[VantageName, str]] = {region: {} for region in fleet.regions()}
     if judgement.warm_up is None:
         _by_votes(fleet, judgement, now, found)
-    return {region: {**blind, **away} for region, blind in found.items()}
+    return {region: {**blind, **away} for region, blind in found.items()} if away else found
 
 
 def _by_votes(
@@ -57,11 +57,11 @@ def _by_votes(
     """Add the vantages that see no cluster of a region."""
     regions = fleet.region_of
     oldest = now.mono - fleet.timing.evidence_max_age_s
-    unprobed = {entry.name for entry in fleet.clusters if not is_reachable(entry)}
     seen: set[tuple[RegionName, VantageName]] = set()
     for verdict in judgement.verdicts:
-        region = regions.get(verdict.subject.cluster)
-        if verdict.subject.application is not None or region is None or verdict.subject.cluster in unprobed:
+        cluster = verdict.subject.cluster
+        region = regions.get(cluster)
+        if verdict.subject.application is not None or region is None or not has_endpoint(fleet, cluster):
             continue
         for view in verdict.data.votes:
             if _sees(view, oldest):
@@ -74,9 +74,8 @@ def _by_votes(
 
 def _sees(view: VoteView, oldest_mono: float) -> bool:
     """It votes, or has a recent result and only waits for the next ones."""
-    return view.vote is not Vote.UNKNOWN or (
-        view.measured_mono is not None and view.measured_mono >= oldest_mono
-    )
+    recent = view.measured_mono is not None and view.measured_mono >= oldest_mono
+    return recent or view.vote is not Vote.UNKNOWN
 
 
 def witnesses_of(
@@ -98,6 +97,15 @@ def witnesses_by_region(fleet: Fleet, blind: BlindVantages) -> tuple[Witnesses, 
     if not fleet.vantages:
         return ()
     return tuple(witnesses_of(fleet, region, blind) for region in fleet.regions())
+
+
+def short_of_witnesses(fleet: Fleet, blind: BlindVantages) -> tuple[Witnesses, ...]:
+    """For the regions whose loss too few vantages would see."""
+    spared = all(
+        len(fleet.outside_vantages(region)) - len(blind.get(region, ())) >= fleet.quorum
+        for region in fleet.regions()
+    )
+    return () if spared else tuple(item for item in witnesses_by_region(fleet, blind) if not item.enough)
 
 
 def loss_is_seen(fleet: Fleet, regions: Collection[RegionName], blind: BlindVantages) -> bool:

@@ -138,11 +138,13 @@ def check_applications(
     for part in plan.applications:
         refusal = part.left_out or _application_refusal(part, plan, situation, actor, dict(busy), named)
         refusal = refusal or resting.get(part.application)
-        parts.append(replace(part, left_out=refusal))
+        parts.append(part if refusal is part.left_out else replace(part, left_out=refusal))
     plan = _naming(plan, named)
     left_out = {part.application for part in parts if part.left_out is not None}
     steps = tuple(step for step in plan.steps if step.application not in left_out)
-    return _of_steps(replace(plan, applications=tuple(parts)), steps)
+    if tuple(parts) != plan.applications:
+        plan = replace(plan, applications=tuple(parts))
+    return _of_steps(plan, steps)
 
 
 def _application_refusal(

@@ -109,6 +109,8 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
 
 def _shrunk(rows: tuple[Placement, ...], back: tuple[TakeBack, ...]) -> tuple[Placement, ...]:
     """The rows, without the replicas that are taken back because they cannot start."""
+    if not back:
+        return rows
     found = {item.cluster: item for item in back}
     return tuple(
         replace(row, after=item.after, reason=item.reason, rule="stuck", would_change="")
@@ -241,7 +243,7 @@ def _why(
         return f"keeps {state.wanted}: {refusal.sentence}", refusal.code, ""
     if case.closed:
         return f"keeps {state.wanted}: it has a single writer, and no second is started", "single-writer", ""
-    if placed.solution is None or (case.key not in placed.totals and after == state.wanted):
+    if placed.solution is None or (after == state.wanted and case.key not in placed.totals):
         # It lost nothing, or no cluster may take it, so the engine did not place it.
         return f"keeps {state.wanted}", "", ""
     why = placed.solution.why(case.key, rule.cluster)

@@ -17,10 +17,10 @@ RULE = "share-per-step"
 def within_share(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Splits the scale steps that move more replicas at once than `sharePerStep` allows. Other steps stay as they are."""
     share = fleet.policy.guards.share_per_step
-    if share >= 1 or part.plan.left_out is not None:
+    if share >= 1 or part.plan.left_out is not None or not part.steps:
         return part
     split = _split(part, share)
-    if split != part and RULE in fleet.request.overrides:
+    if RULE in fleet.request.overrides and split != part:
         fleet.overrides_used.add(RULE)
         return part
     return split

@@ -17,7 +17,8 @@ def solve_again(asked: Problem) -> Placement:
     """`solve` with a cache. The answer depends on nothing but the problem and is never changed, so it can be returned
     again.
     """
-    for place, (problem, answer) in enumerate(_latest):
+    for place in reversed(range(len(_latest))):
+        problem, answer = _latest[place]
         if problem == asked:
             _latest.append(_latest.pop(place))
             return answer
