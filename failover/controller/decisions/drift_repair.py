@@ -26,6 +26,8 @@ class DriftRepairer:
     def due(self) -> ZoneName | None:
         """The next zone to check: its policy says `repair: true`, and nothing else is going on."""
         context = self.context
+        if not any(zone.repair for zone in context.policy.zones):
+            return None
         if context.runs_under_way() or any(
             verdict.kind.no_longer_serves for verdict in context.judgement.verdicts
         ):

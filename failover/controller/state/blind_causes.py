@@ -6,6 +6,7 @@ What a verdict says already is no cause of its own: a dead cluster cannot be rea
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 
 from failover.controller.state.context import Context
 from failover.health.sentences import duration
@@ -13,7 +14,7 @@ from failover.model.ids import ClusterName, RegionName, VantageName
 from failover.model.policy import FenceMode, VantageEntry
 from failover.model.reasons import Problem
 from failover.model.verdict import SignalState, Verdict, VerdictKind
-from failover.planner.witnesses import BlindVantages, blind_vantages, unseen_losses, witnesses_by_region
+from failover.planner.witnesses import BlindVantages, blind_vantages, short_of_witnesses, unseen_losses
 from failover.probes import refusal_of
 
 REFERENCES_MIN = 2
@@ -145,6 +146,7 @@ def _without_name(sentence: str, name: str) -> str:
 _ADDRESS = re.compile(r"\S+:\d+\b")
 
 
+@lru_cache(maxsize=256)
 def _impersonal(why: str, name: str) -> str:
     """An error without the name and the address of its target: what others report in the same words has the same cause."""
     return _ADDRESS.sub("", re.sub(rf"\b{re.escape(name)}\b", "", why))
@@ -214,6 +216,8 @@ def _references(context: Context) -> Iterator[Cause]:
     """Vantages that cannot check themselves, because they may not ask their references."""
     fleet = context.policy.fleet
     for vantage in fleet.vantages:
+        if not vantage.references:
+            continue
         refused = [
             f"{item.name} ({reason})"
             for item in vantage.references
@@ -243,11 +247,8 @@ def _references(context: Context) -> Iterator[Cause]:
 def _vantages(context: Context, judged: dict[ClusterName, Verdict]) -> Iterator[Cause]:
     fleet, people = context.policy.fleet, context.people
     blind = blind_vantages(fleet, context.judgement, people.cordoned_vantages, context.now())
-    lost = {
-        region
-        for region in fleet.regions()
-        if all(_is_lost(judged.get(item.name)) for item in fleet.clusters if item.region == region)
-    }
+    left = {item.region for item in fleet.clusters if not _is_lost(judged.get(item.name))}
+    lost = set(fleet.regions()) - left
     gone = {item.name for item in fleet.vantages if item.region in lost}
     for cordon in people.cordons:
         name = cordon.target.removeprefix("vantage/")
@@ -277,6 +278,8 @@ def _is_lost(verdict: Verdict | None) -> bool:
 
 def _voteless(context: Context, blind: BlindVantages, gone: set[VantageName]) -> Iterator[Cause]:
     """Vantages that report, and yet have no vote on any region."""
+    if not any(blind.values()):
+        return
     judgement = context.judgement
     known = {
         *judgement.silent_vantages,
@@ -285,8 +288,10 @@ def _voteless(context: Context, blind: BlindVantages, gone: set[VantageName]) ->
         *gone,
     }
     for vantage in context.policy.fleet.vantages:
+        if vantage.name in known:
+            continue
         reasons = [blind[region].get(vantage.name, "") for region in _regions_outside(context, vantage)]
-        if vantage.name not in known and reasons and all(reasons):
+        if reasons and all(reasons):
             yield Cause(
                 code="vantage-voteless",
                 subject=vantage.name,
@@ -302,7 +307,7 @@ def _regions_outside(context: Context, vantage: VantageEntry) -> Iterable[Region
 
 def _unseen(context: Context, blind: BlindVantages, gone: set[VantageName]) -> Iterator[Cause]:
     """Regions that could be lost now without a quorum noticing."""
-    found = [item for item in witnesses_by_region(context.policy.fleet, blind) if not item.enough]
+    found = short_of_witnesses(context.policy.fleet, blind)
     if not found:
         return
     away = sorted({name for item in found for name, _ in item.blind} - gone)

@@ -58,6 +58,8 @@ class BlindnessWatch:
         """Tell what is new, and what is over. `surroundings`: causes that lie outside the controller, as in its listeners."""
         now = self._context.now()
         causes = (*find_causes(self._context, problems), *surroundings)
+        if not causes and not self._since and not self._told:
+            return
         explained = {key for item in causes for key in item.explains}
         found = {item.key: item for item in causes if item.key not in explained}
         self._since = {key: self._since.get(key, now.mono) for key in found}

@@ -27,15 +27,17 @@ class ChangeRate:
 
     def last_sent(self, now_mono: float) -> dict[str, float]:
         """The same, but a permitted change counts as sent now."""
-        return self._latest | dict.fromkeys(+self._permitted, now_mono)
+        return self._latest | {target: now_mono for target, count in self._permitted.items() if count > 0}
 
     def last_second(self, now_mono: float) -> dict[str, int]:
         """The number of changes in the last second, by target. Permitted changes count."""
-        for times in self._sent.values():
+        counts = {target: count for target, count in self._permitted.items() if count > 0}
+        for target, times in self._sent.items():
             while times and times[0] <= now_mono - 1.0:
                 times.popleft()
-        counts = Counter({target: len(times) for target, times in self._sent.items() if times})
-        return dict(counts + self._permitted)
+            if times:
+                counts[target] = counts.get(target, 0) + len(times)
+        return counts
 
     def permits(self) -> "RateReservation":
         """A reservation for one batch."""

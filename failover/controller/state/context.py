@@ -264,7 +264,7 @@ class Context:
     # -- input for planner and guards ----------------------------------------------------------------------------------
 
     def open_runs(self) -> tuple[Run, ...]:
-        return tuple(run for run in self.runs.values() if not run.state.final)
+        return tuple([run for run in self.runs.values() if not run.state.final])
 
     def runs_under_way(self) -> tuple[Run, ...]:
         """Unfinished runs that others wait for: all but preparations."""

@@ -51,12 +51,16 @@ class Debt:
 
 def debts(context: Context) -> tuple[Debt, ...]:
     """All debts, by application and cluster."""
-    known = {entry.name for entry in context.policy.fleet.clusters}
+    if not context.releases.deployed and not context.releases.deletions.ordered:
+        return ()
+    known = context.policy.fleet.region_of
     return (*_lacking(context, known), *_obsolete(context, known))
 
 
 def _obsolete(context: Context, known: Collection[ClusterName]) -> Iterator[Debt]:
     """Debts from missed deletions."""
+    if not context.releases.deletions.ordered:
+        return
     identities = context.observed.identities
     busy = {name for name, _ in context.busy()}
     for deletion, cluster, rows in context.releases.deletions.owed(

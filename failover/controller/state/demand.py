@@ -8,7 +8,7 @@ from typing import TypeAlias
 from failover.execution.runs.displaced import DisplacedReplicas
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, Demand, WorkloadState
-from failover.model.policy import Policy, WorkloadRef
+from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.time import Now
 
 DEMAND_WINDOW = timedelta(hours=24)
@@ -47,9 +47,10 @@ class ReadyTotals:
         """Bring the totals up to date."""
         for cluster, keys in self._placed.items():
             inventory = inventories.get(cluster)
-            before, counted = self._seen.get(cluster, (None, [0] * len(keys)))
-            if inventory is None or inventory is before:
+            seen = self._seen.get(cluster)
+            if inventory is None or (seen is not None and inventory is seen[0]):
                 continue
+            counted = [0] * len(keys) if seen is None else seen[1]
             ready = [self._ready(cluster, inventory.workload(ref)) for _, ref in keys]
             for key, now, then in zip(keys, ready, counted, strict=True):
                 self.totals[key] += now - then
@@ -77,11 +78,11 @@ class DemandTracker:
         if self._ready is None or not self._ready.is_about(policy, inventories, displaced):
             self._ready = ReadyTotals(policy, displaced)
         self._ready.count(inventories)
-        bucket = _bucket_of(now.wall)
+        bucket, oldest = _bucket_of(now.wall), now.wall - DEMAND_WINDOW
         for key, total in self._ready.totals.items():
             peaks = self._peaks.setdefault(key, {})
             peaks[bucket] = max(peaks.get(bucket, 0), total)
-            for old in [start for start in peaks if now.wall - start > DEMAND_WINDOW]:
+            for old in [start for start in peaks if start < oldest]:
                 del peaks[old]
 
     def demands(
@@ -98,25 +99,9 @@ class DemandTracker:
         for application in policy.applications:
             for workload in application.workloads:
                 peak = max(self._peaks.get((application.name, workload.ref), {}).values(), default=0)
-                states = {
-                    rule.cluster: seen.workload(workload.ref)
-                    if (seen := inventories.get(rule.cluster))
-                    else None
-                    for rule in workload.placement
-                    if (rule.cluster, application.name) not in displaced.away
-                }
-                wanted = sum(
-                    _needed(name, state, displaced) for name, state in states.items() if state is not None
-                )
-                wanted += displaced.unplaced.get((application.name, workload.ref), 0)
-                known = None not in states.values()
-                result.append(
-                    Demand(
-                        application=application.name,
-                        workload=workload.ref,
-                        replicas=min(peak, wanted) if known else peak,
-                    )
-                )
+                wanted = _wanted(application.name, workload, inventories, displaced)
+                replicas = peak if wanted is None else min(peak, wanted)
+                result.append(Demand(application=application.name, workload=workload.ref, replicas=replicas))
         return tuple(result)
 
     def dump(self) -> list[list[object]]:
@@ -136,6 +121,25 @@ class DemandTracker:
             self._peaks[ApplicationName(str(name)), ref] = {
                 datetime.fromisoformat(start): int(count) for start, count in peaks.items()
             }
+
+
+def _wanted(
+    application: ApplicationName,
+    workload: Workload,
+    inventories: Mapping[ClusterName, ClusterInventory],
+    displaced: DisplacedReplicas,
+) -> int | None:
+    """Replicas that the fleet is asked to run for clients; None if no inventory tells of one of its clusters."""
+    wanted = displaced.unplaced.get((application, workload.ref), 0)
+    for rule in workload.placement:
+        if (rule.cluster, application) in displaced.away:
+            continue
+        seen = inventories.get(rule.cluster)
+        state = None if seen is None else seen.workload(workload.ref)
+        if state is None:
+            return None
+        wanted += _needed(rule.cluster, state, displaced)
+    return wanted
 
 
 def _needed(cluster: ClusterName, state: WorkloadState, displaced: DisplacedReplicas) -> int:

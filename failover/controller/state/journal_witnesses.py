@@ -49,8 +49,8 @@ class JournalWitnesses:
         proven = bool(context.journal_origin) and hmac.compare_digest(
             seal.encode(), _seal(context.journal_origin, head, mark).encode()
         )
-        if proven:
-            context.told_head = max(context.told_head, head)
+        if proven and head > context.told_head:
+            context.told_head = head
         known = context.journal_marks.get(head)
         if head <= context.journal_head and (known is None or mark in ("", known)):
             return

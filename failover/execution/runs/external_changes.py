@@ -80,10 +80,12 @@ class ScaleChanges:
 
     def latest(self, wall: datetime) -> Iterator[LandedScale]:
         """The last change of each number within the last hour."""
+        oldest = wall - WATCHED
         for changes in self._landed.values():
-            recent = next((one for one in reversed(changes) if wall - one[2] <= WATCHED), None)
-            if recent is not None:
-                yield recent
+            for change in reversed(changes):
+                if change[2] >= oldest:
+                    yield change
+                    break
 
 
 def with_later_scales(
