@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.removal import ObjectRemover
+from failover.lab.twins.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.twins.objects import TwinObjects, TwinRequests
 from failover.lab.twins.waiting_replicas import waiting_replicas
 from failover.model.errors import (
@@ -28,7 +29,6 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import (
     Autoscaler,
     ClusterInventory,
-    NodeState,
     Resources,
     RightProblem,
     WorkloadState,
@@ -38,7 +38,6 @@ from failover.model.objects import Contents, Manifest, ObjectRef, ObjectState, O
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
-from failover.model.resources import CPU, total
 from failover.model.steps import ScaleField
 
 T = TypeVar("T")
@@ -65,7 +64,7 @@ class TwinWorkload:
     @property
     def placed(self) -> int:
         """Replicas that are scheduled on a node, ready or not."""
-        return self.ready + sum(count for _, count in self.starting)
+        return self.ready + sum([count for _, count in self.starting])
 
     def shrink(self, replicas: int) -> None:
         """Remove surplus replicas, the newest first."""
@@ -111,7 +110,8 @@ class ClusterWorld:
         self.ready_s, self.stop_s = ready_s, stop_s
         self.node_size = Resources(cpu_m=16000, memory=64 << 30, pods=110)
         self.nodes = nodes
-        self._free: tuple[object, list[Resources]] | None = None
+        self._report: tuple[object, NodeReport] | None = None
+        self._states: dict[WorkloadRef, tuple[Mapping[str, Any], WorkloadState]] = {}
         self.limits: list[int] = []
         """Limits on scheduled replicas that no inventory shows, like quotas, IP addresses or volumes."""
         self.utilisation: float | None = None
@@ -137,7 +137,10 @@ class ClusterWorld:
         """The workload, with all replicas that should be ready by now marked as ready. During `never_ready` they wait
         for the fault's end.
         """
-        workload, now = self.workloads[ref], self.clock.now().mono
+        workload = self.workloads[ref]
+        if not workload.starting and not workload.stopping:
+            return workload
+        now = self.clock.now().mono
         workload.stopping = [item for item in workload.stopping if item[0] > now]
         if self.faults.never_ready:
             return workload
@@ -148,23 +151,25 @@ class ClusterWorld:
         return workload
 
     def state(self, ref: WorkloadRef) -> WorkloadState:
-        """The workload's state as a read returns it now."""
+        """The workload's state as a read returns it now: the same object until one of its values changes."""
         if ref not in self.workloads:
             return WorkloadState(ref=ref, exists=False)
         workload = self.settle(ref)
-        return WorkloadState(
-            ref=ref,
-            exists=True,
-            wanted=workload.wanted,
-            ready=workload.ready,
-            pods=workload.ready,
-            resource_version=str(workload.version),
-            requests=workload.requests,
-            autoscaler=workload.autoscaler,
-            managers=workload.managers,
-            single_writer=workload.single_writer,
-            stopping=sum(count for _, count in workload.stopping),
-        )
+        values: dict[str, Any] = {
+            "wanted": workload.wanted,
+            "ready": workload.ready,
+            "pods": workload.ready,
+            "resource_version": str(workload.version),
+            "requests": workload.requests,
+            "autoscaler": workload.autoscaler,
+            "managers": workload.managers,
+            "single_writer": workload.single_writer,
+            "stopping": sum([count for _, count in workload.stopping]),
+        }
+        known = self._states.get(ref)
+        if known is None or known[0] != values:
+            known = self._states[ref] = values, WorkloadState(ref=ref, exists=True, **values)
+        return known[1]
 
     def set_replicas(self, ref: WorkloadRef, replicas: int, manager: str) -> None:
         """Set the wanted replicas, as any client could. Only those that fit on the nodes become ready."""
@@ -208,46 +213,26 @@ class ClusterWorld:
             elif workload.unplaced_since is None:
                 workload.unplaced_since = self.clock.now().mono
 
-    def requested(self) -> Resources:
-        """The total requests of all wanted replicas."""
-        amounts: dict[str, int] = {}
-        for item in self.workloads.values():
-            for name, amount in item.requests.amounts():
-                amounts[name] = amounts.get(name, 0) + amount * item.wanted
-        return Resources.of(amounts)
-
     def free(self) -> list[Resources]:
         """The free resources of each node, as an inventory reports them, with all wanted replicas placed."""
-        wanted = {ref: item.wanted for ref, item in self.workloads.items()}
-        asked = {ref: item.requests for ref, item in self.workloads.items()}
-        key = (self.nodes, self.node_size, wanted, asked)
-        if self._free is None or self._free[0] != key:
-            self._free = key, [Resources.of(free) for free, _ in self._place_on_nodes(wanted)]
-        return list(self._free[1])
+        return [node.free for node in self.node_report().nodes]
+
+    def node_report(self) -> NodeReport:
+        """The nodes as an inventory reports them. Computed again only if one of its arguments has changed."""
+        wanted = [(ref, item.requests, item.wanted) for ref, item in self.workloads.items()]
+        key = (self.nodes, self.node_size, wanted)
+        if self._report is None or self._report[0] != key:
+            replicas = {ref: count for ref, _, count in wanted}
+            self._report = key, report_nodes(self.nodes, self.node_size, self._requests(), replicas)
+        return self._report[1]
 
     def _place_on_nodes(
         self, *batches: Mapping[WorkloadRef, int]
     ) -> list[tuple[dict[str, int], Counter[WorkloadRef]]]:
-        """Place replicas, batch after batch, each on the fitting node with the most free CPU. Returns each node's free
-        resources and its replicas.
-        """
-        nodes = [(self.node_size.by_name(), Counter[WorkloadRef]()) for _ in range(self.nodes)]
-        for batch in batches:
-            for ref, count in batch.items():
-                asked = list(self.workloads[ref].requests.by_name().items())
-                for _ in range(count):
-                    fitting = [
-                        node
-                        for node in nodes
-                        if all(node[0].get(name, 0) >= amount for name, amount in asked)
-                    ]
-                    if not fitting:
-                        break
-                    free, held = max(fitting, key=lambda node: node[0][CPU])
-                    held[ref] += 1
-                    for name, amount in asked:
-                        free[name] = free.get(name, 0) - amount
-        return nodes
+        return place_on_nodes(self.nodes, self.node_size, self._requests(), *batches)
+
+    def _requests(self) -> dict[WorkloadRef, Resources]:
+        return {ref: item.requests for ref, item in self.workloads.items()}
 
 
 class TwinCluster:
@@ -257,6 +242,8 @@ class TwinCluster:
         self.name = world.name
         self._world = world
         self._latency_s = latency_s
+        self._read: dict[WorkloadRef, tuple[object, WorkloadState]] = {}
+        """What the last inventory said of each workload, with all that it was made from."""
         self._requests = TwinRequests(world.objects, world.name, self._reach)
         self._objects = ObjectClient(
             self._requests, self._requests.read_named, world.clock, self._send_object
@@ -269,19 +256,16 @@ class TwinCluster:
         began = self._world.clock.now().mono
         await self._reach()
         world = self._world
-        requested = world.requested()
+        report = world.node_report()
         return ClusterInventory(
             cluster=self.name,
             uid=world.uid,
             taken_mono=began,
             nodes_total=world.nodes,
             nodes_ready=world.nodes,
-            nodes=tuple(
-                NodeState(name=f"node-{number}", free=free, whole=world.node_size)
-                for number, free in enumerate(world.free())
-            ),
-            allocatable=total([world.node_size] * world.nodes),
-            requested=requested,
+            nodes=report.nodes,
+            allocatable=report.allocatable,
+            requested=report.requested,
             utilisation=world.utilisation,
             workloads=tuple(self._with_pods(state) for state in self.states(workloads)),
             fence_epoch=world.fence,
@@ -292,13 +276,17 @@ class TwinCluster:
         workload = self._world.workloads.get(state.ref)
         if workload is None or not state.exists:
             return state
-        return replace(
-            state,
-            waiting=waiting_replicas(self._world, workload),
-            longest_start_s=workload.longest_start_s,
-            on_nodes=workload.placed,
-            refused=max(0, workload.wanted - workload.placed),
-        )
+        placed = workload.placed
+        pods: dict[str, Any] = {
+            "waiting": waiting_replicas(self._world, workload),
+            "longest_start_s": workload.longest_start_s,
+            "on_nodes": placed,
+            "refused": max(0, workload.wanted - placed),
+        }
+        known = self._read.get(state.ref)
+        if known is None or known[0] != (state, pods):
+            known = self._read[state.ref] = (state, pods), replace(state, **pods)
+        return known[1]
 
     async def read_workloads(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
         await self._reach()

@@ -10,6 +10,8 @@ if TYPE_CHECKING:
 
 def waiting_replicas(world: "ClusterWorld", workload: "TwinWorkload") -> tuple[WaitingReplicas, ...]:
     """The workload's replicas that are not ready, those that wait longest first."""
+    if not workload.starting and workload.wanted <= workload.ready:
+        return ()
     now = world.clock.now().mono
     found = [
         WaitingReplicas(

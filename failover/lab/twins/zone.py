@@ -191,6 +191,8 @@ class TwinZone:
         self._delay_s = delay_s
         self._applications: defaultdict[ApplicationName, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._serial: int | None = None
+        self._keys: dict[tuple[str, str], RecordKey] = {}
+        """Names and types that were asked for, in the zone's spelling: parsing a name costs more than the rest of a read."""
 
     @property
     def capabilities(self) -> ZoneCapabilities:
@@ -205,7 +207,7 @@ class TwinZone:
         """
         began = self._clock.now().mono
         pairs = [item.key if isinstance(item, RecordSet) else item for item in names]
-        asked = {(self._absolute_name(name), kind) for name, kind in pairs if rdata_type(kind)}
+        asked = {self._key_of(name, kind) for name, kind in pairs}
         await self._reach(sent_changes=False)
         version = self._world.current
         found = {key: version.record_sets[key] for key in asked if key in version.record_sets}
@@ -370,6 +372,13 @@ class TwinZone:
         return ServerAnswer(
             server=server.name, answered=True, matches=not differences, serial=version.serial, detail=detail
         )
+
+    def _key_of(self, name: str, kind: str) -> RecordKey:
+        """Raises Rejected for a type that failover does not manage, and for a name outside the zone."""
+        if (name, kind) not in self._keys:
+            rdata_type(kind)
+            self._keys[name, kind] = (self._absolute_name(name), kind)
+        return self._keys[name, kind]
 
     def _absolute_name(self, name: str) -> str:
         absolute = absolute_name(name)

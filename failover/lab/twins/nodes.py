@@ -1,0 +1,62 @@
+"""The nodes of a cluster in memory: places replicas on them, and says what an inventory reports of them."""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from failover.model.inventory import NodeState
+from failover.model.policy import WorkloadRef
+from failover.model.resources import CPU, Resources, total
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeReport:
+    """The nodes with all wanted replicas placed. `requested`: the total requests of these, whether they fit or not."""
+
+    nodes: tuple[NodeState, ...]
+    allocatable: Resources
+    requested: Resources
+
+
+def report_nodes(
+    nodes: int, size: Resources, requests: Mapping[WorkloadRef, Resources], wanted: Mapping[WorkloadRef, int]
+) -> NodeReport:
+    """What an inventory reports of so many nodes of this size."""
+    amounts: dict[str, int] = {}
+    for ref, replicas in wanted.items():
+        for name, amount in requests[ref].amounts():
+            amounts[name] = amounts.get(name, 0) + amount * replicas
+    return NodeReport(
+        nodes=tuple(
+            NodeState(name=f"node-{number}", free=Resources.of(free), whole=size)
+            for number, (free, _) in enumerate(place_on_nodes(nodes, size, requests, wanted))
+        ),
+        allocatable=total([size] * nodes),
+        requested=Resources.of(amounts),
+    )
+
+
+def place_on_nodes(
+    nodes: int,
+    size: Resources,
+    requests: Mapping[WorkloadRef, Resources],
+    *batches: Mapping[WorkloadRef, int],
+) -> list[tuple[dict[str, int], Counter[WorkloadRef]]]:
+    """Place replicas, batch after batch, each on the fitting node with the most free CPU. Returns each node's free
+    resources and its replicas.
+    """
+    found = [(size.by_name(), Counter[WorkloadRef]()) for _ in range(nodes)]
+    for batch in batches:
+        for ref, count in batch.items():
+            asked = list(requests[ref].by_name().items())
+            for _ in range(count):
+                fitting = [
+                    node for node in found if all(node[0].get(name, 0) >= amount for name, amount in asked)
+                ]
+                if not fitting:
+                    break
+                free, held = max(fitting, key=lambda node: node[0][CPU])
+                held[ref] += 1
+                for name, amount in asked:
+                    free[name] = free.get(name, 0) - amount
+    return found
