@@ -101,7 +101,8 @@ class VirtualLoop(asyncio.BaseEventLoop):
         if not calls:
             if not timers:
                 raise Deadlock("all tasks wait and no timer is set")
-            self.mono += max(0.0, timers[0] - self.mono)
+            if timers[0] > self.mono:
+                self.mono += timers[0] - self.mono
         until = self.mono + RESOLUTION_S
         while timers and timers[0] < until:
             call = heapq.heappop(timers)

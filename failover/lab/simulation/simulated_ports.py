@@ -48,9 +48,11 @@ class SimClusterPort(TwinCluster):
 
     def states(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
         old = self._target.api.top("stale", {})
-        if old:
-            self._target.stale_read_at = self._sim.mono
-        return tuple(old.get(state.ref, state) for state in super().states(workloads))
+        states = super().states(workloads)
+        if not old:
+            return states
+        self._target.stale_read_at = self._sim.mono
+        return tuple(old.get(state.ref, state) for state in states)
 
     async def inventory(self, workloads: Sequence[WorkloadRef]) -> ClusterInventory:
         seen = await super().inventory(workloads)

@@ -301,10 +301,10 @@ class TrueState:
     # -- probes --------------------------------------------------------------------------------------------------------
 
     def _outcome(self, cluster: str, application: str, signal: Signal) -> Outcome:
-        if not self.paths and not self.dead:
-            return Outcome.OK
         if self.dead.has(cluster):
             return Outcome(self.dead.top(cluster, Outcome.REFUSED))
+        if not self.paths:
+            return Outcome.OK
         if self.slowness(cluster, signal)[0] >= self.policy.fleet.timing.timeout_s:
             return Outcome.TIMEOUT
         if signal is Signal.CONTROL_PLANE:
@@ -317,7 +317,7 @@ class TrueState:
         """Outcome and added latency, in seconds, of a probe that is sent now."""
         cluster = subject.cluster
         state = self.vantages[vantage]  # type: ignore[index]
-        throttle = signal is Signal.CONTROL_PLANE and self.clusters[cluster].faults.throttle > 0
+        throttle = self.clusters[cluster].faults.throttle > 0 and signal is Signal.CONTROL_PLANE
         if not self.paths and not self.dead and not state.faults and not throttle:
             return Outcome.OK, 0.0
         if self.paths.has(("dark", vantage, cluster)) or state.faults.has("blind"):

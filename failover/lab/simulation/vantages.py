@@ -120,7 +120,8 @@ class Probing:
             due = self._series[0]
             latency_s = self._probe(due.definition, due.digest, now)
             pace = due.definition.interval_s * self._world.random.uniform(1 - self._jitter, 1 + self._jitter)
-            heapq.heapreplace(self._series, Series(max(due.at + pace, now + latency_s), *due[1:]))
+            at = max(due.at + pace, now + latency_s)
+            heapq.heapreplace(self._series, Series(at, due.number, due.definition, due.digest))
         arrived: list[PendingObservation] = []
         while self._sent and self._sent[0].at <= now:
             arrived.append(heapq.heappop(self._sent))
@@ -154,7 +155,8 @@ class Probing:
         """Report everything that has arrived to every running controller."""
         world, state = self._world, self._state
         state.reports += 1
-        observations = tuple(self._observation_of(item, now) for item in arrived)
+        skew_s = state.faults.top("clock", 0.0)
+        observations = tuple([self._observation_of(item, now, skew_s) for item in arrived])
         for process in world.processes:
             if process.controller is None or not process.alive or not process.clock.running.is_set():
                 continue
@@ -182,8 +184,8 @@ class Probing:
                     trace.ObservationReceived(now, process.holder, observation, item.ended, item.actual)
                 )
 
-    def _observation_of(self, item: PendingObservation, now: float) -> Observation:
-        age_s = max(0.0, now - item.ended - item.slept_s + self._state.faults.top("clock", 0.0))
+    def _observation_of(self, item: PendingObservation, now: float, skew_s: float) -> Observation:
+        age_s = max(0.0, now - item.ended - item.slept_s + skew_s)
         return Observation(
             vantage=self._state.name,  # type: ignore[arg-type]
             boot_id=self._boot_id,

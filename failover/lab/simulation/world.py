@@ -160,7 +160,8 @@ class SimulatedWorld(TrueState):
 
         def heard(observation: Observation) -> None:
             now = self.mono
-            actual = prober.actual[(*observation.subject.key, observation.signal.value)]
+            subject = observation.subject
+            actual = prober.actual[subject.cluster, subject.application or "", observation.signal]
             self.note_observation(trace.ObservationReceived(now, process.holder, observation, now, actual))
 
         controller.on_own_observation = heard

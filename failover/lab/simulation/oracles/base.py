@@ -1,7 +1,7 @@
 """Base class of the oracles, and what they share: the runs and observations that they have seen so far."""
 
 from collections import defaultdict, deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar
 
@@ -64,10 +64,12 @@ class Violation:
 
 
 class Oracle:
-    """An oracle. `see` gets every event, `finish` runs at the end, and `found` collects violations."""
+    """An oracle. `see` gets the events, `finish` runs at the end, and `found` collects violations."""
 
     invariant: ClassVar[str] = ""
     about: ClassVar[str] = ""
+    sees_reads: ClassVar[bool] = False
+    """Most events are `TargetRead`, and few oracles need them: those that check reads, or note the time by them."""
 
     def __init__(self, world: SimulatedWorld, runs: "Runs") -> None:
         self.world = world
@@ -106,6 +108,18 @@ class Oracle:
         self.checked += 1
         if not holds:
             self.violated(at, sentence)
+
+
+class Panel:
+    """Passes each event to the oracles, in their order; a read only to those that ask for reads."""
+
+    def __init__(self, oracles: Sequence[Oracle]) -> None:
+        self._all = oracles
+        self._readers = [oracle for oracle in oracles if oracle.sees_reads]
+
+    def see(self, event: trace.Event) -> None:
+        for oracle in self._readers if isinstance(event, trace.TargetRead) else self._all:
+            oracle.see(event)
 
 
 @dataclass(slots=True)
@@ -172,12 +186,8 @@ class ObservationLog:
         if len(series) > self.KEPT:
             del series[0]
         self.by_id.setdefault(item.id, event)
-        if (
-            item.signal is Signal.DATA_PLANE
-            and not item.subject.application
-            and item.outcome is not Outcome.LOCAL
-        ):
-            probes = self.ten_minutes[event.holder, item.vantage, item.subject.cluster]
+        if not subject.application and item.signal is Signal.DATA_PLANE and item.outcome is not Outcome.LOCAL:
+            probes = self.ten_minutes[event.holder, item.vantage, subject.cluster]
             probes.append((event.measured, item.outcome in FAILURES and event.actual in FAILURES))
             while probes and event.at - probes[0][0] > self.REMEMBERED_S:
                 probes.popleft()

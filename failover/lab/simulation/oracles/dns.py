@@ -77,6 +77,7 @@ class NoStalePlan(Oracle):
         "I15",
         "a change replaces the value that was read; a finished step is visible at the servers; a drain waits for the old TTL",
     )
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)

@@ -112,6 +112,7 @@ class UnknownIsNotFailed(Oracle):
         "I19",
         "after an unknown outcome, the controller reads the target before it retries or reports a failure",
     )
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -148,6 +149,7 @@ class NoJournalNoAction(Oracle):
         "I20",
         "while the store takes no writes, only changes that are already journaled are sent",
     )
+    sees_reads = True
 
     def see(self, event: trace.Event) -> None:
         if not self.world.disk.trouble:
@@ -289,6 +291,7 @@ class DoubtWaits(Oracle):
         "I28",
         "when a restored database is older than what vantages or fences show, automation waits for a person",
     )
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)

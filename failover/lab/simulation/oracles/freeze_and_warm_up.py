@@ -141,6 +141,7 @@ class WarmUpFirst(EvidenceOracle):
         "I7",
         "after a start, a change of leader, a clock jump or the end of a freeze, the detectors warm up first",
     )
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)

@@ -285,6 +285,7 @@ class LeavingStopsNothing(Oracle):
     """Runs that began before go on as planned."""
 
     invariant, about = "I39", "workloads keep running in a cluster that leaves the fleet"
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)

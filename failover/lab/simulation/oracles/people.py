@@ -27,6 +27,7 @@ class PauseWins(Oracle):
         "I23",
         "during a pause automation starts nothing, and people still can",
     )
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -97,6 +98,7 @@ class DryRunChangesNothing(Oracle):
         "I25",
         "a dry run changes nothing, and shows the plan that would be executed",
     )
+    sees_reads = True
 
     UNCHANGED_S = 1.0
 

@@ -219,6 +219,7 @@ class AddBeforeRemove(Oracle):
     """
 
     invariant, about = "I10", "nothing is removed before its replacement serves"
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
