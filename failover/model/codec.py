@@ -70,12 +70,18 @@ def canonical_json(value: Any, level: Callable[[Any], Any] | None = None) -> str
         separators=(",", ":"),
         ensure_ascii=False,
         allow_nan=False,
+        check_circular=False,  # values are trees
     )
 
 
 @cache
-def _shape(cls: type) -> tuple[tuple[str, ...], dict[str, Any], str]:
-    """Field names of a dataclass, defaults of its later ones, and its tag ("" without one, or with a field so named)."""
+def _shape(cls: type) -> tuple[tuple[str, ...], dict[str, Any], str] | None:
+    """Field names of a dataclass, defaults of its later ones, and its tag ("" without one, or with a field so named).
+
+    None for any other class.
+    """
+    if not is_dataclass(cls):
+        return None
     names = tuple(item.name for item in fields(cls))
     defaults = {item.name: item.default for item in fields(cls) if item.metadata.get("later")}
     kind = getattr(cls, "kind", None)
@@ -84,8 +90,9 @@ def _shape(cls: type) -> tuple[tuple[str, ...], dict[str, Any], str]:
 
 def one_level(value: Any) -> Any:
     """Converts one level of a value that the JSON encoder does not know; the encoder calls it again for the parts."""
-    if is_dataclass(value) and not isinstance(value, type):
-        names, defaults, kind = _shape(type(value))
+    cls: type = type(value)
+    if (shape := _shape(cls)) is not None:
+        names, defaults, kind = shape
         plain = {name: getattr(value, name) for name in names}
         for name, default in defaults.items():
             if plain[name] == default:

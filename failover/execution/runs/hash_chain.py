@@ -53,8 +53,11 @@ def hash_of(line: Line) -> str:
     return found.hexdigest()
 
 
+_ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
+
+
 def _json(value: object) -> str:
-    return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
+    return _ENCODER.encode(value)
 
 
 def line_of(entry: JournalEntry) -> Line:
