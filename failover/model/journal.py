@@ -6,6 +6,7 @@ Entries are hash-chained (`failover audit verify`): hash = SHA-256(previous hash
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import StrEnum
+from functools import cached_property
 from typing import ClassVar, TypeAlias
 
 from failover.model.codec import later
@@ -30,7 +31,7 @@ class RunState(StrEnum):
     FAILED = "failed"
     REFUSED = "refused"
 
-    @property
+    @cached_property
     def final(self) -> bool:
         return self in _FINAL
 
@@ -50,7 +51,7 @@ class EffectResult(StrEnum):
     THROTTLED = "throttled"
     UNKNOWN = "unknown"
 
-    @property
+    @cached_property
     def landed(self) -> bool:
         return self in _LANDED
 

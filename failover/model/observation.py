@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from functools import cached_property
 
 from failover.model.codec import digest
 from failover.model.ids import Subject, VantageName
@@ -47,13 +48,10 @@ class Outcome(StrEnum):
     def is_success(self) -> bool:
         return self is Outcome.OK
 
-    @property
+    @cached_property
     def counts_as_failure(self) -> bool:
         """May count towards down. `local` is our fault and never does (I5)."""
-        return self not in _NO_FAILURES
-
-
-_NO_FAILURES = (Outcome.OK, Outcome.LOCAL)
+        return self not in (Outcome.OK, Outcome.LOCAL)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

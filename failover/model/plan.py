@@ -51,29 +51,25 @@ class RunKind(StrEnum):
     HANDOVER = "handover"
     """An application's objects stay as they are, and failover lets go of them."""
 
-    @property
+    @cached_property
     def answers_loss(self) -> bool:
         """Something was lost: this run may not wait. Every other kind was planned, and gives way to it."""
-        return self in _ANSWER_LOSS
+        return self in (RunKind.EVACUATION, RunKind.STEERING)
 
-    @property
+    @cached_property
     def about_names(self) -> bool:
         """It moves nothing away from a cluster, and only brings a DNS zone in line with earlier decisions."""
         return self in (RunKind.REPAIR, RunKind.ADOPTION)
 
-    @property
+    @cached_property
     def removes_objects(self) -> bool:
         """It deletes Kubernetes objects or lets go of them, which nothing but a person's word may do (I36)."""
-        return self in _REMOVE_OBJECTS
+        return self in (RunKind.DELETION, RunKind.PRUNE, RunKind.HANDOVER)
 
-    @property
+    @cached_property
     def about_applications(self) -> bool:
         """It concerns applications wherever they are, and no domain."""
         return self is RunKind.DEPLOY or self.removes_objects
-
-
-_ANSWER_LOSS = (RunKind.EVACUATION, RunKind.STEERING)
-_REMOVE_OBJECTS = (RunKind.DELETION, RunKind.PRUNE, RunKind.HANDOVER)
 
 
 def _grouped(steps: Iterable[Step], key: Callable[[Step], str]) -> Mapping[str, tuple[Step, ...]]:
@@ -273,7 +269,7 @@ class Plan:
             }
         )
 
-    @property
+    @cached_property
     def prepares(self) -> bool:
         """It starts replacements on suspicion."""
         return self.run_kind is RunKind.PREPARATION and not self.undoes

@@ -41,7 +41,7 @@ class Mode(StrEnum):
     APPROVE = "approve"
     AUTO = "auto"
 
-    @property
+    @cached_property
     def rank(self) -> int:
         return list(Mode).index(self)
 

@@ -41,12 +41,12 @@ class VerdictKind(StrEnum):
     DEGRADED = "DEGRADED"
     UNKNOWN = "UNKNOWN"
 
-    @property
+    @cached_property
     def no_longer_serves(self) -> bool:
         """The data plane is down by quorum: automation may steer, or evacuate where it is DOWN."""
         return self in _NO_LONGER_SERVE
 
-    @property
+    @cached_property
     def serves(self) -> bool:
         """A quorum says that clients are served (I4)."""
         return self in _SERVE
@@ -214,7 +214,7 @@ class Judgement:
 
     def of(self, subject: Subject) -> Verdict | None:
         """The verdict of a subject, or None where it is not judged."""
-        return self._by_key.get(subject.key)
+        return self._by_key.get((subject.cluster, subject.application or ""))
 
     def of_cluster(self, cluster: ClusterName) -> Verdict | None:
         """The verdict of a cluster as a whole."""
@@ -222,7 +222,7 @@ class Judgement:
 
     @cached_property
     def _by_key(self) -> Mapping[tuple[str, str], Verdict]:
-        return {verdict.subject.key: verdict for verdict in self.verdicts}
+        return {(item.subject.cluster, item.subject.application or ""): item for item in self.verdicts}
 
     def intermittent_at(self, cluster: ClusterName) -> IntermittentFailure | None:
         """The intermittent failure of a cluster, or None."""
