@@ -124,7 +124,7 @@ class Controller:
     def receive(self, report: VantageReport) -> int:
         """Accept a vantage's report."""
         self.witnesses.hear(report)
-        return self.inbox.receive(report, self.context.now())
+        return self.inbox.receive(report, self.ports.clock.now())
 
     def beat(self, cluster: ClusterName, boot_id: str, sequence: int) -> bool:
         """Accept a heartbeat that a cluster sent (H)."""
@@ -364,7 +364,7 @@ class Controller:
 
     def _observed(self, observation: Observation, ended_mono: float) -> None:
         del ended_mono
-        self.inbox.put(observation, self.context.now())
+        self.inbox.put(observation, self.ports.clock.now())
         self.on_own_observation(observation)
 
     # -- one turn ------------------------------------------------------------------------------------------------------

@@ -27,13 +27,14 @@ def raise_alerts(
 ) -> tuple[HealthState, tuple[Alert, ...]]:
     """All active alerts in a stable order, and the state that remembers since when each is active."""
     found = [*_automation(judgement), *_intermittent(judgement)]
+    healthy, unknown = VerdictKind.HEALTHY, VerdictKind.UNKNOWN
     for verdict in judgement.verdicts:
-        if verdict.kind is VerdictKind.UNKNOWN and not has_endpoint(policy.fleet, verdict.subject.cluster):
+        if verdict.kind is unknown and not has_endpoint(policy.fleet, verdict.subject.cluster):
             continue  # no vantage probes it, so nothing is wrong
         # Most clusters are healthy, and this runs at every tick.
-        if verdict.kind is not VerdictKind.HEALTHY or verdict.hold_down_until is not None:
+        if verdict.kind is not healthy or verdict.hold_down_until is not None:
             found += _about(verdict, state, policy, now)
-        if not verdict.dissent_possible and state.warm_cause is None:
+        if not verdict.dissent_possible and state.warm_cause is None and verdict.subject.application is None:
             found += _no_spare_vantage(verdict, policy)
     found += _vantages(state, judgement, now)
     if not found and not state.alert_since:
@@ -132,11 +133,10 @@ def _lone_dissenter(verdict: Verdict, lasting_s: float) -> Iterator[_Found]:
 
 
 def _no_spare_vantage(verdict: Verdict, policy: Policy) -> Iterator[_Found]:
-    if verdict.subject.application is not None:
-        return
     region = policy.fleet.region_of[verdict.subject.cluster]
-    outside = [vantage.name for vantage in policy.fleet.outside_vantages(region)]
-    if len(outside) > policy.fleet.quorum:
+    vantages = policy.fleet.outside_vantages(region)
+    if len(vantages) > policy.fleet.quorum:
+        outside = [vantage.name for vantage in vantages]
         votes = verdict.data.votes
         missing = [item.vantage for item in votes if item.vote is Vote.UNKNOWN and item.vantage in outside]
         who = f"vantage {missing[0]} has" if len(missing) == 1 else f"vantages {', '.join(missing)} have"

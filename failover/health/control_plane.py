@@ -44,6 +44,8 @@ def note_hidden(
         if not known and read_mono is None:
             continue
         asked = state.series[key]
+        if not known and all(map(_succeeded, asked.values())):
+            continue
         again = {name for name in known & set(asked) if _votes_again(asked[name], now_mono, timing)}
         silent = {
             name
@@ -56,6 +58,11 @@ def note_hidden(
         if again or silent:
             found[cluster] = (known - again) | silent
     return structs.replace(state, hidden={**state.hidden, **found}) if found else state
+
+
+def _succeeded(control: Series) -> bool:
+    """Was the vantage's newest probe of any outcome a success?"""
+    return control.successes > 0 and control.heard_mono <= control.measured_mono
 
 
 def _tells_nothing(control: Series, read_mono: float, timing: Timing) -> bool:

@@ -85,9 +85,7 @@ def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Ju
         verdicts=verdicts,
         freeze=state.freeze,
         warm_up=warmup.describe(state, policy, now),
-        suspect_vantages=tuple(
-            vantage.name for vantage in policy.fleet.vantages if vantage.name in state.suspects
-        ),
+        suspect_vantages=tuple([item.name for item in policy.fleet.vantages if item.name in state.suspects]),
         silent_vantages=_silent(state, now),
         intermittent=state.intermittent,
     )
@@ -140,8 +138,14 @@ class _Round(Struct, frozen=True, kw_only=True):
             before=before,
         )
 
-    def clock(self, key: SignalKey, counted: Tally) -> float | None:
-        return advance(self.state.confirm_clocks.get(key), counted, self.state.judged_mono, self.now.mono)
+    def clock(self, key: SignalKey, counted: Tally, confirm_clocks: dict[SignalKey, float]) -> float | None:
+        """Advances the confirm clock of a signal, and enters it into `confirm_clocks`."""
+        clock = advance(self.state.confirm_clocks.get(key), counted, self.state.judged_mono, self.now.mono)
+        if clock is None:
+            confirm_clocks.pop(key, None)
+        else:
+            confirm_clocks[key] = clock
+        return clock
 
     def still_valid(self, last: Judged, key: SignalKey, control: Tally) -> bool:
         """Is the previous verdict still valid: no new observations, and none that became too old?"""
@@ -197,16 +201,14 @@ def _judge_cluster(
     last = state.judged.get(watched.subjects[0])
     control_key = watched.control_key
     control = round_.control(watched, seats, last.control if last else None)
-    control_clock = round_.clock(control_key, control)
-    _set(confirm_clocks, control_key, control_clock)
+    control_clock = round_.clock(control_key, control, confirm_clocks)
     for subject, data_key in zip(watched.subjects, watched.data_keys, strict=True):
         last, before = state.judged.get(subject), state.histories.get(subject)
         if last is not None and before is not None and round_.still_valid(last, data_key, control):
             judged[subject], histories[subject] = last, before
             continue
         data = round_.tally(data_key, Signal.DATA_PLANE, seats, last.data if last else None)
-        data_clock = round_.clock(data_key, data)
-        _set(confirm_clocks, data_key, data_clock)
+        data_clock = round_.clock(data_key, data, confirm_clocks)
         kind = _kind(round_, subject, before, data, control)
         history = note_verdict(before, kind, timing, now_mono)
         if subject.application is None and subject.cluster in round_.intermittent:
@@ -219,13 +221,6 @@ def _judge_cluster(
             control=control,
             valid_until=_valid_until(round_, verdict, history, data, control),
         )
-
-
-def _set(confirm_clocks: dict[SignalKey, float], key: SignalKey, clock: float | None) -> None:
-    if clock is None:
-        confirm_clocks.pop(key, None)
-    else:
-        confirm_clocks[key] = clock
 
 
 def _kind(
@@ -312,5 +307,5 @@ def _silent(state: HealthState, now: Now) -> tuple[VantageName, ...]:
     return tuple(
         vantage.name
         for vantage in layout.policy.fleet.vantages
-        if now.mono - state.seen.get(vantage.name, float("-inf")) > limit
+        if now.mono - state.seen.get(vantage.name, NEVER) > limit
     )

@@ -79,7 +79,8 @@ def _split(subject: Subject, data: SignalView) -> str:
 
 
 def _unknown(subject: Subject, data: SignalView) -> str:
-    ups, downs = _count(data, Vote.UP), _count(data, Vote.DOWN)
+    votes = [item.vote for item in data.votes]
+    ups, downs = votes.count(Vote.UP), votes.count(Vote.DOWN)
     why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
     reasons = ", ".join([f"{why.count(reason)}x {reason}" for reason in sorted(set(why))])
     return (

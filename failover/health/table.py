@@ -9,16 +9,16 @@ def verdict_of(
     """The verdict on a cluster. `heartbeat`: the cluster still sends heartbeats. `slo_breached`: it serves, but too many probes
     fail or are slow.
     """
+    if data is SignalState.UP:
+        if control is SignalState.UP:
+            return VerdictKind.DEGRADED if slo_breached else VerdictKind.HEALTHY
+        if control is SignalState.DOWN:
+            return VerdictKind.CONTROL_PLANE_DOWN
+        return VerdictKind.CONTROL_PLANE_UNKNOWN
     if data is SignalState.SPLIT:
         return VerdictKind.PATH_PROBLEM
     if data is SignalState.UNKNOWN:
         return VerdictKind.UNKNOWN
-    if data is SignalState.UP:
-        if control is SignalState.DOWN:
-            return VerdictKind.CONTROL_PLANE_DOWN
-        if control is not SignalState.UP:
-            return VerdictKind.CONTROL_PLANE_UNKNOWN
-        return VerdictKind.DEGRADED if slo_breached else VerdictKind.HEALTHY
     if heartbeat:
         return VerdictKind.ISOLATED
     return VerdictKind.DOWN if control is SignalState.DOWN else VerdictKind.DATA_PLANE_DOWN

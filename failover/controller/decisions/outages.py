@@ -56,10 +56,18 @@ class OutageFinder:
     def _convicted(self, judgement: Judgement) -> list[Outage]:
         fleet = self._context.policy.fleet
         found: list[Outage] = []
-        if not any(verdict.kind.no_longer_serves for verdict in judgement.verdicts):
+        failing = {
+            fleet.region_of.get(verdict.subject.cluster)
+            for verdict in judgement.verdicts
+            if verdict.kind.no_longer_serves
+        }
+        if not failing:
             self._settling.clear()
             return found
         for region in fleet.regions():
+            if region not in failing:
+                self._settling.pop(region, None)
+                continue
             entries = [entry for entry in fleet.clusters if entry.region == region]
             found += self._region_cases(region, entries, judgement)
         taken = {cluster for case in found for cluster in case.sources}

@@ -6,6 +6,7 @@ can push out what another has seen.
 
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterator
+from itertools import chain
 
 from failover.controller.state.blind_causes import Cause
 from failover.model.ids import ClusterName, VantageName
@@ -34,7 +35,7 @@ class Numbered:
         """
         if sequence <= self._boots.get(boot_id, -1):
             return False
-        if boot_id in self._boots and boot_id != next(reversed(self._boots)):
+        if len(self._boots) > 1 and boot_id in self._boots and boot_id != next(reversed(self._boots)):
             self._turns.append(now_mono)
         self._boots[boot_id] = sequence
         self._boots.move_to_end(boot_id)
@@ -68,7 +69,7 @@ class Inbox:
 
         A repeated report may still contain new observations: they have numbers of their own.
         """
-        if self._newer(("vantage", report.vantage), report.boot_id, report.sequence, now):
+        if self._numbered["vantage", report.vantage].newer(report.boot_id, report.sequence, now.mono):
             self.seen[report.vantage] = now.mono
             self._reports[report.vantage] = report
         taken = 0
@@ -80,13 +81,10 @@ class Inbox:
 
     def beat(self, cluster: ClusterName, boot_id: str, sequence: int, now: Now) -> bool:
         """Add a heartbeat of a cluster. False for a repeated one."""
-        if not self._newer(("cluster", cluster), boot_id, sequence, now):
+        if not self._numbered["cluster", cluster].newer(boot_id, sequence, now.mono):
             return False
         self.heartbeats = {**self.heartbeats, cluster: now.mono}
         return True
-
-    def _newer(self, who: tuple[str, str], boot_id: str, sequence: int, now: Now) -> bool:
-        return self._numbered[who].newer(boot_id, sequence, now.mono)
 
     def causes(self, now: Now) -> Iterator[Cause]:
         """Names that two processes use at once. A vantage's observations are then a mixture, and its vote is worth little."""
@@ -106,9 +104,9 @@ class Inbox:
 
     def drain(self) -> tuple[tuple[Received, ...], tuple[VantageReport, ...]]:
         """Everything since the last call: observations, and reports without their observations."""
-        received = tuple(item for queue in self._received.values() for item in queue)
+        received = tuple(chain.from_iterable(self._received.values()))
         self._received.clear()
-        reports = tuple(self._reports[name] for name in sorted(self._reports))
+        reports = tuple([self._reports[name] for name in sorted(self._reports)])
         self._reports.clear()
         return received, reports
 
