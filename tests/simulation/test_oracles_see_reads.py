@@ -39,7 +39,7 @@ def test_a_read_changes_no_oracle_that_does_not_ask_for_it(
         def see(self, event: trace.Event) -> None:
             super().see(event)
             read = isinstance(event, trace.TargetRead)
-            for oracle in self._all if read and not self.told else ():
+            for oracle in self.oracles if read and not self.told else ():
                 if not oracle.sees_reads:
                     before = memory_of(oracle)
                     oracle.see(event)

@@ -219,7 +219,7 @@ class TrueState:
 
     def slowness(self, cluster: str, signal: Signal) -> tuple[float, float]:
         """Added latency in seconds, minimum and maximum."""
-        mean_s = self.paths.top(("slow", signal, cluster), 0.0)
+        mean_s = self.paths.top(("slow", signal, cluster), 0.0) if self.paths else 0.0
         return 0.5 * mean_s, 1.5 * mean_s
 
     def outage_s(self, cluster: str, application: str = "") -> float:
@@ -307,11 +307,12 @@ class TrueState:
             return Outcome.OK
         if self.slowness(cluster, signal)[0] >= self.policy.fleet.timing.timeout_s:
             return Outcome.TIMEOUT
+        path: tuple[str, ...] = ("data", cluster)
         if signal is Signal.CONTROL_PLANE:
-            return Outcome(self.paths.top(("control", cluster), Outcome.OK))
-        if application and self.paths.has(("application", application, cluster)):
-            return Outcome(self.paths.top(("application", application, cluster), Outcome.OK))
-        return Outcome(self.paths.top(("data", cluster), Outcome.OK))
+            path = ("control", cluster)
+        elif application and self.paths.has(("application", application, cluster)):
+            path = ("application", application, cluster)
+        return Outcome(self.paths.top(path, None)) if self.paths.has(path) else Outcome.OK
 
     def probe_outcome(self, vantage: str, subject: Subject, signal: Signal) -> tuple[Outcome, float]:
         """Outcome and added latency, in seconds, of a probe that is sent now."""
@@ -330,8 +331,8 @@ class TrueState:
             outcome = Outcome.LOCAL
         least_s, most_s = self.slowness(cluster, signal)
         slow_s = self.random.uniform(least_s, most_s) if most_s else 0.0
-        share = self.paths.top(("errors", cluster), 0.0)
-        if signal is Signal.DATA_PLANE and outcome is Outcome.OK and self.random.random() < share:
+        served = signal is Signal.DATA_PLANE and outcome is Outcome.OK
+        if served and self.random.random() < self.paths.top(("errors", cluster), 0.0):
             outcome = Outcome.SERVER_ERROR
         return outcome, slow_s
 

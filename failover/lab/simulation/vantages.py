@@ -158,7 +158,8 @@ class Probing:
         skew_s = state.faults.top("clock", 0.0)
         observations = tuple([self._observation_of(item, now, skew_s) for item in arrived])
         for process in world.processes:
-            if process.controller is None or not process.alive or not process.clock.running.is_set():
+            controller = process.controller
+            if controller is None or not process.alive or not process.clock.running.is_set():
                 continue
             head, mark = world.journal_heads.get(state.name, (0, ""))
             report = VantageReport(
@@ -171,14 +172,11 @@ class Probing:
                 journal_mark=mark,
                 observations=observations,
             )
-            process.controller.receive(report)
-            if process.controller.policy.generation != self._generation:
+            controller.receive(report)
+            if controller.policy.generation != self._generation:
                 self._pull_at = now  # the answer to a report says so
-            if process.controller.journal_head > head:
-                world.journal_heads[state.name] = (
-                    process.controller.journal_head,
-                    process.controller.journal_mark,
-                )
+            if controller.journal_head > head:
+                world.journal_heads[state.name] = (controller.journal_head, controller.journal_mark)
             for item, observation in zip(arrived, observations, strict=True):
                 world.note_observation(
                     trace.ObservationReceived(now, process.holder, observation, item.ended, item.actual)

@@ -114,12 +114,13 @@ class Panel:
     """Passes each event to the oracles, in their order; a read only to those that ask for reads."""
 
     def __init__(self, oracles: Sequence[Oracle]) -> None:
-        self._all = oracles
-        self._readers = [oracle for oracle in oracles if oracle.sees_reads]
+        self.oracles = oracles
+        self._all = [oracle.see for oracle in oracles]
+        self._readers = [oracle.see for oracle in oracles if oracle.sees_reads]
 
     def see(self, event: trace.Event) -> None:
-        for oracle in self._readers if isinstance(event, trace.TargetRead) else self._all:
-            oracle.see(event)
+        for see in self._readers if isinstance(event, trace.TargetRead) else self._all:
+            see(event)
 
 
 @dataclass(slots=True)
