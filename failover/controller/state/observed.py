@@ -70,8 +70,7 @@ class ObservedFleet:
         """Clusters with `fence: policy` that would not refuse a controller which no longer leads."""
         self.refused_zones: set[ZoneName] = set()
         """Likewise for zones."""
-        self._looks: dict[ClusterName, tuple[Policy, ClusterInventory | ProbeResult, float]] = {}
-        """By cluster: what its latest reading gave or why it failed, with the policy and the monotonic second of it."""
+        self.looks: dict[Subject, WorkloadSignal] = {}
         self._changed_at: dict[ZoneName, float] = {}
         self.servers: dict[ZoneName, tuple[ServerAnswer, ...]] = {}
         self.identities: dict[ClusterName, str] = {}
@@ -165,14 +164,14 @@ class ObservedFleet:
                 self._silent_at[name] = ended
             self.inventory_errors[name] = str(error)
             _mark(self.refused_clusters, name, isinstance(error, NEEDS_A_PERSON))
-            self._looks[name] = (policy, result_of(error), ended)
+            self._note_looks(policy, name, None, result_of(error))
             return None
         if not self._is_known(name, seen):
             return None
         self.inventory_errors.pop(name, None)
         self._silent_at.pop(name, None)
         self.refused_clusters.discard(name)
-        self._looks[name] = (policy, seen, self._ports.clock.now().mono)
+        self._note_looks(policy, name, seen, nodes_result(seen))
         self.inventories[name] = seen
         self.read_at[name] = seen.taken_mono
         self.on_inventory(policy)
@@ -210,20 +209,17 @@ class ObservedFleet:
         ]
         return max(fences, default=0)
 
-    def signal_of(self, subject: Subject) -> WorkloadSignal | None:
-        """Signal W by the latest reading of the subject's cluster; None if no reading was about the subject."""
-        if subject.cluster not in self._looks:
-            return None
-        policy, seen, at_mono = self._looks[subject.cluster]
-        if subject.application is None:
-            result = seen if isinstance(seen, ProbeResult) else nodes_result(seen)
-            return WorkloadSignal(probe=ProbeKind.NODES, result=result, at_mono=at_mono)
+    def _note_looks(
+        self, policy: Policy, name: ClusterName, seen: ClusterInventory | None, result: ProbeResult
+    ) -> None:
+        now = self._ports.clock.now().mono
+        self.looks[Subject(cluster=name)] = WorkloadSignal(probe=ProbeKind.NODES, result=result, at_mono=now)
         for application in policy.applications:
-            if application.name == subject.application and subject.cluster in application.clusters:
-                refs = application.workloads_at(subject.cluster)
-                result = seen if isinstance(seen, ProbeResult) else workloads_result(refs, seen)
-                return WorkloadSignal(probe=ProbeKind.WORKLOADS, result=result, at_mono=at_mono)
-        return None
+            if name in application.clusters:
+                refs = application.workloads_at(name)
+                own = workloads_result(refs, seen) if seen is not None else result
+                subject = Subject(cluster=name, application=application.name)
+                self.looks[subject] = WorkloadSignal(probe=ProbeKind.WORKLOADS, result=own, at_mono=now)
 
     async def _watch_zone(self, policy: Policy, name: ZoneName) -> None:
         interval = policy.fleet.timing.inventory_interval_s

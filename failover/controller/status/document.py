@@ -214,7 +214,7 @@ def _wall(now: Now, mono: float | None) -> datetime | None:
 
 def _look(world: ObservedFleet, subject: Subject, now: Now) -> dict[str, Any] | None:
     """The latest reading of nodes or workloads (signal W). No verdict depends on it."""
-    look = world.signal_of(subject)
+    look = world.looks.get(subject)
     if look is None:
         return None
     return {
