@@ -1,5 +1,6 @@
 """What holds for every fleet: bounds, conservation, determinism, and names that always answer."""
 
+from copy import copy
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -28,6 +29,7 @@ from tests.planner.fleet import (
     verdict,
     workload,
 )
+from tests.support.properties import Properties
 
 NAMES = ("center", "east", "north", "south", "west")
 SURVIVOR_VERDICTS = [
@@ -37,6 +39,10 @@ SURVIVOR_VERDICTS = [
     VerdictKind.PATH_PROBLEM,
     VerdictKind.UNKNOWN,
 ]
+# Hypothesis checks a strategy whenever it is built, which takes longer than to draw from it.
+MAXIMUMS = st.one_of(st.none(), st.integers(2, 12))
+NOT_READY = st.sampled_from([0, 0, 0, 1, 8])
+CLUSTERS = st.lists(st.sampled_from(NAMES), min_size=2, unique=True)
 
 
 @dataclass(frozen=True)
@@ -47,13 +53,17 @@ class Scene:
     def plan(self) -> Plan:
         return plan(self.world.snapshot, self.world.policy, self.request)
 
+    def copy(self) -> "Scene":
+        """A scene whose world may be changed. What its lists and tables hold is frozen."""
+        return replace(self, world=World(**{name: copy(held) for name, held in vars(self.world).items()}))
+
 
 def _draw_workload_states(draw: Any, workload_names: list[str]) -> list[WorkloadState]:
     """What is seen of every workload in one cluster: some do not exist there, and some are not ready."""
     states = []
     for name in workload_names:
         wanted = draw(st.integers(0, 8))
-        ready = max(0, wanted - draw(st.sampled_from([0, 0, 0, 1, 8])))
+        ready = max(0, wanted - draw(NOT_READY))
         states.append(state(ref(name), wanted, ready, exists=draw(st.integers(0, 9)) < 9))
     return states
 
@@ -76,7 +86,7 @@ def scenes(draw: Any) -> Scene:
         world.verdicts[name] = verdict(name, kind)
     workloads: dict[str, tuple[PlacementRule, ...]] = {}
     for index in range(draw(st.integers(1, 3))):
-        clusters = draw(st.lists(st.sampled_from(NAMES), min_size=2, unique=True))
+        clusters = draw(CLUSTERS)
         names = [f"w{index}-{number}" for number in range(draw(st.integers(1, 2)))]
         rules = {
             name: tuple(
@@ -84,7 +94,7 @@ def scenes(draw: Any) -> Scene:
                     cluster=ClusterName(cluster),
                     weight=draw(st.integers(0, 3)),
                     min_replicas=draw(st.integers(0, 2)),
-                    max_replicas=draw(st.one_of(st.none(), st.integers(2, 12))),
+                    max_replicas=draw(MAXIMUMS),
                 )
                 for cluster in clusters
             )
@@ -137,12 +147,17 @@ def scenes(draw: Any) -> Scene:
 quick = settings(
     max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
+of_every_scene = Properties()
 
 
 @quick
 @given(scene=scenes())
-def test_no_cluster_gets_more_than_its_room_or_its_maximum(scene: Scene) -> None:
-    made = scene.plan()
+def test_every_property_holds_of_a_scene_and_its_plan(scene: Scene) -> None:
+    of_every_scene.check(scene, scene.plan())
+
+
+@of_every_scene
+def no_cluster_gets_more_than_its_room_or_its_maximum(scene: Scene, made: Plan) -> None:
     added: dict[str, int] = {}
     rules = {
         (item.ref, rule.cluster): rule
@@ -164,10 +179,8 @@ def test_no_cluster_gets_more_than_its_room_or_its_maximum(scene: Scene) -> None
         assert number <= room
 
 
-@quick
-@given(scene=scenes())
-def test_replicas_are_conserved_and_survivors_keep_what_they_run(scene: Scene) -> None:
-    made = scene.plan()
+@of_every_scene
+def replicas_are_conserved_and_survivors_keep_what_they_run(scene: Scene, made: Plan) -> None:
     for part in made.applications:
         moved = sum(max(0, row.after - row.before) for row in part.placements)
         assert moved == part.replaced
@@ -180,10 +193,11 @@ def test_replicas_are_conserved_and_survivors_keep_what_they_run(scene: Scene) -
             assert step.after > step.before
 
 
-@quick
-@given(scene=scenes())
-def test_only_healthy_clusters_with_a_fresh_inventory_and_the_object_take_replicas(scene: Scene) -> None:
-    for step in scene.plan().steps:
+@of_every_scene
+def only_healthy_clusters_with_a_fresh_inventory_and_the_object_take_replicas(
+    scene: Scene, made: Plan
+) -> None:
+    for step in made.steps:
         if not isinstance(step, ScaleStep):
             continue
         assert scene.world.verdicts[step.cluster].kind is VerdictKind.HEALTHY
@@ -195,10 +209,8 @@ def test_only_healthy_clusters_with_a_fresh_inventory_and_the_object_take_replic
         assert step.before == held.wanted
 
 
-@quick
-@given(scene=scenes())
-def test_a_name_always_answers_with_a_serving_cluster_and_loses_only_sources(scene: Scene) -> None:
-    made = scene.plan()
+@of_every_scene
+def a_name_always_answers_with_a_serving_cluster_and_loses_only_sources(scene: Scene, made: Plan) -> None:
     gone = {address(name) for name in made.sources}
     served = {
         address(name) for name in NAMES if name not in made.sources and scene.world.verdicts[name].kind.serves
@@ -214,6 +226,81 @@ def test_a_name_always_answers_with_a_serving_cluster_and_loses_only_sources(sce
                 assert not gone & set(change.after.values)
                 before = set(change.before.values) if change.before else set()
                 assert before - set(change.after.values) <= gone
+
+
+@of_every_scene
+def the_same_input_gives_the_same_bytes_and_a_fresh_plan_holds(scene: Scene, made: Plan) -> None:
+    assert made.to_json() == scene.plan().to_json()
+    assert check_assumptions(made, scene.world.snapshot, scene.world.policy) is None
+
+
+@of_every_scene
+def what_is_left_out_has_a_reason_and_no_step(scene: Scene, made: Plan) -> None:
+    for part in made.applications:
+        if part.left_out is not None:
+            assert part.left_out.sentence
+            assert part.left_out.application == part.application
+            assert part.application not in {step.application for step in made.steps}
+            assert part.records == ()
+
+
+@of_every_scene
+def doing_it_twice_does_nothing_more(scene: Scene, made: Plan) -> None:
+    """With the demand known, a plan made after the additions landed adds nothing (I18)."""
+    scene = scene.copy()
+    world = scene.world
+    world.demands = [
+        Demand(
+            application=part.name,
+            workload=item.ref,
+            replicas=sum(
+                held.wanted
+                for name in NAMES
+                if (held := world.inventories[name].workload(item.ref)) is not None
+                and held.exists
+                and ClusterName(name) in {rule.cluster for rule in item.placement}
+                and not (world.verdicts[name].kind.no_longer_serves and name not in scene.request.sources)
+            ),
+        )
+        for part in world.applications
+        for item in part.workloads
+    ]
+    first = scene.plan()
+    done = {part.application for part in first.applications if part.left_out is None and not part.unplaced}
+    world.finished(replace(first, steps=tuple(step for step in first.steps if step.phase != "release")))
+    second = scene.plan()
+    for step in second.steps:
+        if isinstance(step, ScaleStep) and step.application in done:
+            assert step.phase == "release"
+
+
+@of_every_scene
+def what_was_moved_away_comes_back(scene: Scene, done: Plan) -> None:
+    """Where everything landed, is healthy and has room again, a failback restores counts and drops no address."""
+    world = scene.copy().world
+    before = {(name, held.ref): held.wanted for name in NAMES for held in world.inventories[name].workloads}
+    published = {record.key: set(record.values) for record in world.record_sets}
+    world.finished(done)
+    for name in NAMES:
+        world.judge(name, VerdictKind.HEALTHY)
+        world.hold(name, *world.inventories[name].workloads, room=1000)
+    made = world.plan(RunKind.FAILBACK, *scene.request.sources, by_person=True)
+    if not any(isinstance(step, ScaleStep | ChangeRecordsStep) for step in done.steps):
+        assert [refusal.code for refusal in made.refusals] == ["nothing-to-fail-back"]
+        return
+    assert all(part.left_out is None for part in made.applications)
+    assert made.undoes == ("run-1",)
+    world.finished(made)
+    after = {(name, held.ref): held.wanted for name in NAMES for held in world.inventories[name].workloads}
+    acted = {part.application for part in made.applications}
+    for part in world.applications:
+        for item in part.workloads if part.name in acted else ():
+            for rule in item.placement:
+                key = (rule.cluster, item.ref)
+                assert after[key] == before[key]
+    for record in world.record_sets:
+        assert record.values
+        assert published.get(record.key, set()) <= set(record.values)
 
 
 @quick
@@ -252,84 +339,3 @@ def test_input_order_does_not_change_the_plan(scene: Scene, seed: Any) -> None:
         ),
     )
     assert plan(mixed, mixed_policy, request).to_json() == scene.plan().to_json()
-
-
-@quick
-@given(scene=scenes())
-def test_the_same_input_gives_the_same_bytes_and_a_fresh_plan_holds(scene: Scene) -> None:
-    made = scene.plan()
-    assert made.to_json() == scene.plan().to_json()
-    assert check_assumptions(made, scene.world.snapshot, scene.world.policy) is None
-
-
-@quick
-@given(scene=scenes())
-def test_what_is_left_out_has_a_reason_and_no_step(scene: Scene) -> None:
-    made = scene.plan()
-    for part in made.applications:
-        if part.left_out is not None:
-            assert part.left_out.sentence
-            assert part.left_out.application == part.application
-            assert part.application not in {step.application for step in made.steps}
-            assert part.records == ()
-
-
-@quick
-@given(scene=scenes())
-def test_doing_it_twice_does_nothing_more(scene: Scene) -> None:
-    """With the demand known, a plan made after the additions landed adds nothing (I18)."""
-    world = scene.world
-    world.demands = [
-        Demand(
-            application=part.name,
-            workload=item.ref,
-            replicas=sum(
-                held.wanted
-                for name in NAMES
-                if (held := world.inventories[name].workload(item.ref)) is not None
-                and held.exists
-                and ClusterName(name) in {rule.cluster for rule in item.placement}
-                and not (world.verdicts[name].kind.no_longer_serves and name not in scene.request.sources)
-            ),
-        )
-        for part in world.applications
-        for item in part.workloads
-    ]
-    first = scene.plan()
-    done = {part.application for part in first.applications if part.left_out is None and not part.unplaced}
-    world.finished(replace(first, steps=tuple(step for step in first.steps if step.phase != "release")))
-    second = scene.plan()
-    for step in second.steps:
-        if isinstance(step, ScaleStep) and step.application in done:
-            assert step.phase == "release"
-
-
-@quick
-@given(scene=scenes())
-def test_what_was_moved_away_comes_back(scene: Scene) -> None:
-    """Where everything landed, is healthy and has room again, a failback restores counts and drops no address."""
-    world = scene.world
-    before = {(name, held.ref): held.wanted for name in NAMES for held in world.inventories[name].workloads}
-    done = scene.plan()
-    published = {record.key: set(record.values) for record in world.record_sets}
-    world.finished(done)
-    for name in NAMES:
-        world.judge(name, VerdictKind.HEALTHY)
-        world.hold(name, *world.inventories[name].workloads, room=1000)
-    made = world.plan(RunKind.FAILBACK, *scene.request.sources, by_person=True)
-    if not any(isinstance(step, ScaleStep | ChangeRecordsStep) for step in done.steps):
-        assert [refusal.code for refusal in made.refusals] == ["nothing-to-fail-back"]
-        return
-    assert all(part.left_out is None for part in made.applications)
-    assert made.undoes == ("run-1",)
-    world.finished(made)
-    after = {(name, held.ref): held.wanted for name in NAMES for held in world.inventories[name].workloads}
-    acted = {part.application for part in made.applications}
-    for part in world.applications:
-        for item in part.workloads if part.name in acted else ():
-            for rule in item.placement:
-                key = (rule.cluster, item.ref)
-                assert after[key] == before[key]
-    for record in world.record_sets:
-        assert record.values
-        assert published.get(record.key, set()) <= set(record.values)

@@ -65,17 +65,16 @@ def ends(made: Plan) -> dict[tuple[object, ...], tuple[int, int]]:
 
 @quick
 @given(scene=scenes(), share=SHARES)
-def test_every_step_of_every_plan_obeys_the_guard(scene: Scene, share: float) -> None:
+def test_every_step_of_every_plan_obeys_the_guard_and_so_does_the_way_home(
+    scene: Scene, share: float
+) -> None:
+    whole = scene.plan()
     made = planned(scene.world, scene.request, share)
     obeys(made, share)
-    assert ends(made) == ends(scene.plan())
+    assert ends(made) == ends(whole)
 
-
-@quick
-@given(scene=scenes(), share=SHARES)
-def test_the_way_home_obeys_the_guard_as_well(scene: Scene, share: float) -> None:
     world = scene.world
-    world.finished(scene.plan())
+    world.finished(whole)
     for name in world.inventories:
         world.hold(name, *world.inventories[name].workloads, room=1000)
         world.judge(name, VerdictKind.HEALTHY)

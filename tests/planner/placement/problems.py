@@ -18,6 +18,19 @@ from failover.planner.placement.engine.problem import (
 )
 
 REGIONS = {"a1": "a", "a2": "a", "b1": "b", "b2": "b", "c1": "c"}
+# Hypothesis checks a strategy whenever it is built, which takes longer than to draw from it.
+MAXIMUMS = st.one_of(st.none(), st.integers(2, 6))
+STRATEGIES, SHORTAGES = st.sampled_from(Strategy), st.sampled_from(OnShortage)
+SPREADS = st.lists(
+    st.builds(
+        Spread,
+        kind=st.sampled_from(["region", "cluster"]),
+        at_least=st.one_of(st.none(), st.integers(1, 3)),
+        at_most_percent=st.one_of(st.none(), st.sampled_from([34.0, 50.0, 60.0])),
+        when_unsatisfiable=st.sampled_from(Unsatisfiable),
+    ),
+    max_size=1,
+)
 
 
 def site(name: str, cpu: int | None = 100, **more: Any) -> Site:
@@ -74,12 +87,12 @@ def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: 
             sites=(name,),
             weight=draw(st.integers(1, 5)),
             minimum=0 if plain else draw(st.integers(0, 2)),
-            maximum=draw(st.one_of(st.none(), st.integers(2, 6))),
+            maximum=draw(MAXIMUMS),
             group=0 if plain else draw(st.integers(0, 1)),
         )
         for name in named
     )
-    spread = () if plain else tuple(draw(st.lists(_spreads(), max_size=1)))
+    spread = () if plain else tuple(draw(SPREADS))
     replicas = draw(st.integers(1, 8))
     current: dict[str, int] = {}
     if running:
@@ -95,19 +108,9 @@ def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: 
         rules=Rules(
             choices=choices,
             spread=spread,
-            strategy=draw(st.sampled_from(Strategy)),
+            strategy=draw(STRATEGIES),
             standby=0 if plain else draw(st.integers(0, 2)),
-            on_shortage=OnShortage.PARTIAL if plain else draw(st.sampled_from(OnShortage)),
+            on_shortage=OnShortage.PARTIAL if plain else draw(SHORTAGES),
         ),
         current=current,
-    )
-
-
-def _spreads() -> st.SearchStrategy[Spread]:
-    return st.builds(
-        Spread,
-        kind=st.sampled_from(["region", "cluster"]),
-        at_least=st.one_of(st.none(), st.integers(1, 3)),
-        at_most_percent=st.one_of(st.none(), st.sampled_from([34.0, 50.0, 60.0])),
-        when_unsatisfiable=st.sampled_from(Unsatisfiable),
     )

@@ -13,6 +13,7 @@ from failover.planner.placement.engine.solution import Placement
 from failover.planner.placement.engine.solve import solve
 from failover.planner.placement.engine.spread import percent_of
 from tests.planner.placement.problems import REGIONS, anywhere, demand, fleet, problems, site
+from tests.support.properties import Properties
 
 some = settings(max_examples=100, deadline=None)
 
@@ -104,10 +105,19 @@ def in_one_cluster(draw: st.DrawFn) -> Problem:
     return fleet([site("a1", draw(st.integers(0, 3)))], [*takers, *victims])
 
 
+of_who_gives_up = Properties()
+
+
 @some
 @given(problem=in_one_cluster())
-def test_the_last_tier_gives_first_and_in_it_who_is_furthest_above_its_minimum(problem: Problem) -> None:
-    plan = solve(problem)
+def test_every_property_holds_of_who_gives_up_in_one_cluster(problem: Problem) -> None:
+    of_who_gives_up.check(problem, solve(problem))
+
+
+@of_who_gives_up
+def the_last_tier_gives_first_and_in_it_who_is_furthest_above_its_minimum(
+    problem: Problem, plan: Placement
+) -> None:
     gave = net(problem, plan)
     above = {
         one.key: plan.placed(one.key).get("a1", 0) - minimum_at(one, "a1")
@@ -126,11 +136,9 @@ def test_the_last_tier_gives_first_and_in_it_who_is_furthest_above_its_minimum(p
                 assert above[other.key] <= above[one.key] + 1, (other.key, one.key)
 
 
-@some
-@given(problem=in_one_cluster())
-def test_no_more_is_given_up_than_is_placed_for_it(problem: Problem) -> None:
+@of_who_gives_up
+def no_more_is_given_up_than_is_placed_for_it(problem: Problem, plan: Placement) -> None:
     """With replicas of one size: as many as the takers are short of what is free."""
-    plan = solve(problem)
     free = (problem.sites[0].free or {})["cpu"]
     placed = sum(plan.placed(one.key).get("a1", 0) for one in problem.demands if not one.current)
     assert sum(net(problem, plan).values()) == max(0, placed - free)

@@ -28,18 +28,30 @@ from failover.planner.placement.engine.solve import Engine, solve
 from failover.planner.placement.engine.spread import percent_of
 from tests.benchmarks.planner.programs import most_by_tier
 from tests.planner.placement.problems import REGIONS, fleet, problems
+from tests.support.properties import Properties
 
 few = settings(max_examples=60, deadline=None)
+where_some_run, where_none_runs = Properties(), Properties()
+
+
+@few
+@given(problem=problems(running=True))
+def test_every_property_holds_where_some_replicas_run(problem: Problem) -> None:
+    where_some_run.check(problem, solve(problem))
+
+
+@few
+@given(problem=problems())
+def test_every_property_holds_where_no_replica_runs(problem: Problem) -> None:
+    where_none_runs.check(problem, solve(problem))
 
 
 def table(problem: Problem, plan: Placement) -> dict[str, dict[str, int]]:
     return {demand.key: dict(plan.placed(demand.key)) for demand in problem.demands}
 
 
-@few
-@given(problem=problems(running=True))
-def test_nothing_is_above_what_is_free_or_above_a_maximum(problem: Problem) -> None:
-    plan = solve(problem)
+@where_some_run
+def nothing_is_above_what_is_free_or_above_a_maximum(problem: Problem, plan: Placement) -> None:
     placed = table(problem, plan)
     for site in problem.sites:
         assert site.free is not None
@@ -58,10 +70,8 @@ def test_nothing_is_above_what_is_free_or_above_a_maximum(problem: Problem) -> N
             )
 
 
-@few
-@given(problem=problems(running=True))
-def test_every_replica_is_placed_or_reported_unplaced(problem: Problem) -> None:
-    plan = solve(problem)
+@where_some_run
+def every_replica_is_placed_or_reported_unplaced(problem: Problem, plan: Placement) -> None:
     for demand in problem.demands:
         placed = plan.placed(demand.key)
         assert sum(placed.values()) + plan.unplaced.get(demand.key, 0) == demand.replicas
@@ -80,11 +90,9 @@ def test_the_same_problem_in_another_order_has_the_same_plan(problem: Problem, r
     assert first.unplaced == again.unplaced
 
 
-@few
-@given(problem=problems(running=True))
-def test_what_runs_is_not_moved_without_a_reason(problem: Problem) -> None:
+@where_some_run
+def what_runs_is_not_moved_without_a_reason(problem: Problem, plan: Placement) -> None:
     """Only what was shed, and named with whom it made room for, leaves its place."""
-    plan = solve(problem)
     shed: dict[tuple[str, str], int] = {}
     for item in plan.shed:
         shed[item.victim, item.site] = shed.get((item.victim, item.site), 0) + item.replicas
@@ -94,10 +102,8 @@ def test_what_runs_is_not_moved_without_a_reason(problem: Problem) -> None:
             assert placed.get(name, 0) >= number - shed.get((demand.key, name), 0)
 
 
-@few
-@given(problem=problems(running=True))
-def test_victims_are_of_lower_tiers_and_none_could_be_put_back(problem: Problem) -> None:
-    plan = solve(problem)
+@where_some_run
+def victims_are_of_lower_tiers_and_none_could_be_put_back(problem: Problem, plan: Placement) -> None:
     demands = {demand.key: demand for demand in problem.demands}
     state, prepared = plan.state, plan.prepared
     for item in plan.shed:
@@ -109,10 +115,8 @@ def test_victims_are_of_lower_tiers_and_none_could_be_put_back(problem: Problem)
             assert any(have < need for have, need in zip(free.tolist(), needs, strict=True))
 
 
-@few
-@given(problem=problems())
-def test_a_spread_that_must_hold_holds(problem: Problem) -> None:
-    plan = solve(problem)
+@where_none_runs
+def a_spread_that_must_hold_holds(problem: Problem, plan: Placement) -> None:
     for demand in problem.demands:
         placed = plan.placed(demand.key)
         total = sum(placed.values())
@@ -129,9 +133,8 @@ def test_a_spread_that_must_hold_holds(problem: Problem) -> None:
                 assert len(held) >= spread.at_least
 
 
-@few
-@given(problem=problems(running=True))
-def test_the_cost_pass_preserves_groups_minimums_and_spreads(problem: Problem) -> None:
+@where_some_run
+def the_cost_pass_preserves_groups_minimums_and_spreads(problem: Problem, _: Placement) -> None:
     """Groups hold as many as before, minimums and spreads are no worse, and nothing costs more."""
     engine = Engine.of(
         replace(
@@ -166,14 +169,16 @@ def test_a_loss_in_passing_leaves_nothing_behind(problem: Problem, order: list[i
     """A reused engine gives the same result for each loss as a new one, and leaves no more replicas unplaced than `lose`."""
     names = [site.name for site in problem.sites]
     engine = Engine.of(problem)
-    for at in order:
-        lost = names[: 1 + at % len(names)]
-        again, fresh = engine.lose_in_passing(lost), Engine.of(problem).lose_in_passing(lost)
+    counts = [1 + at % len(names) for at in order]
+    in_passing = {count: Engine.of(problem).lose_in_passing(names[:count]) for count in set(counts)}
+    for_good = {count: Engine.of(problem).lose(names[:count]) for count in set(counts)}
+    for count in counts:
+        again, fresh = engine.lose_in_passing(names[:count]), in_passing[count]
         assert (again.state.held == fresh.state.held).all()
         assert (again.state.free == fresh.state.free).all()
         assert again.unplaced == fresh.unplaced
         assert again.shed == fresh.shed
-        assert sum(again.unplaced.values()) <= sum(Engine.of(problem).lose(lost).unplaced.values())
+        assert sum(again.unplaced.values()) <= sum(for_good[count].unplaced.values())
 
 
 @few
@@ -254,10 +259,9 @@ def test_more_capacity_never_lowers_the_bound(problem: Problem, site: int, more:
             return
 
 
-@few
-@given(problem=problems())
-def test_no_plan_is_above_the_bound(problem: Problem) -> None:
-    plan, bound = solve(problem), most_by_tier(prepare(problem))
+@where_none_runs
+def no_plan_is_above_the_bound(problem: Problem, plan: Placement) -> None:
+    bound = most_by_tier(prepare(problem))
     for tier, most in zip(sorted({demand.tier for demand in problem.demands}), bound, strict=True):
         of_tier = [demand for demand in problem.demands if demand.tier == tier]
         placed = sum(demand.replicas - plan.unplaced.get(demand.key, 0) for demand in of_tier)

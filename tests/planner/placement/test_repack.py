@@ -1,6 +1,7 @@
 """Sites packed anew: the small fleets that lost most by replicas that no chain of moves finds room for."""
 
 from dataclasses import replace
+from functools import cache
 
 import numpy as np
 import pytest
@@ -23,13 +24,19 @@ def fleet_of(seed: int) -> Problem:
     return make_fleet(small_shape(seed))
 
 
+@cache
+def plan_of(seed: int) -> Placement:
+    """Solved once a process: read it only."""
+    return solve(fleet_of(seed))
+
+
 def held(problem: Problem, plan: Placement) -> dict[str, dict[str, int]]:
     return {demand.key: dict(plan.placed(demand.key)) for demand in problem.demands}
 
 
 @pytest.mark.parametrize("seed", sorted(UNPLACED))
 def test_the_worst_known_fleets_are_packed_well(seed: int) -> None:
-    plan = solve(fleet_of(seed))
+    plan = plan_of(seed)
     prepared, state = plan.prepared, plan.state
     assert sum(plan.unplaced.values()) <= UNPLACED[seed]
     assert (state.free >= 0).all()
@@ -42,7 +49,7 @@ def test_the_worst_known_fleets_are_packed_well(seed: int) -> None:
 def test_the_order_of_the_input_is_nothing_to_what_is_packed_where() -> None:
     problem = fleet_of(887)
     turned = replace(problem, sites=problem.sites[::-1], demands=problem.demands[::-1])
-    assert held(turned, solve(turned)) == held(problem, solve(problem))
+    assert held(turned, solve(turned)) == held(problem, plan_of(887))
 
 
 def plain(engine: Engine) -> tuple[Prepared, State]:
