@@ -6,6 +6,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.manifests import SITE, SiteFleet, a_site
+from tests.support.policies import SLOW_PROBES
 
 STABLE_S = 10.0
 
@@ -125,7 +126,7 @@ def test_what_nobody_can_ask_is_remembered_without_a_run() -> None:
 
 def test_a_cluster_that_falls_silent_during_a_deploy_is_owed_the_rest() -> None:
     async def story() -> None:
-        site = await a_site()
+        site = await a_site(changes={"timing": SLOW_PROBES})
         started = await site.command(verb="start")
         site.fleet.clusters["north-1"].faults.down = True
         found = site.fleet.controller.context.runs

@@ -14,14 +14,14 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application, OnShortage, PlacementRule, Workload, WorkloadRef
 from tests.controller.test_region_loss_in_virtual_time import runs
 from tests.support.manifests import PAGES, SITE, SiteFleet, a_site, manifest, manifests
-from tests.support.policies import policy
+from tests.support.policies import SLOW_PROBES, policy
 
 NAMESPACE = ("", "namespaces", "", "site")
 CLAIM = ("", "persistentvolumeclaims", "site", "disk")
 
 
 async def deployed(**values: Any) -> SiteFleet:
-    site = await a_site(**values)
+    site = await a_site(changes={"timing": SLOW_PROBES}, **values)
     await site.deploy()
     return site
 

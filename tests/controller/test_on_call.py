@@ -13,7 +13,7 @@ from failover.model.policy import Mode, Workload, WorkloadRef
 from failover.model.records import FenceRecord, RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
-from tests.support.policies import NAME, WEB, policy
+from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
 from tests.support.twin_fleet import TwinFleet
 
 HOME = ("198.51.100.11", "198.51.100.21", "198.51.100.31")
@@ -89,7 +89,7 @@ def test_overriding_still_serving_evacuates_a_healthy_region() -> None:
 
 def test_a_kubeconfig_that_reaches_another_cluster_is_noticed_and_nothing_is_written_there() -> None:
     async def story() -> None:
-        fleet = await a_healthy_fleet()
+        fleet = await a_healthy_fleet(timing=SLOW_PROBES)
         fleet.clusters["south-1"].uid = "uid-of-another"
         await fleet.clock.sleep(15)
         assert any("another cluster" in line for line in fleet.log.lines)

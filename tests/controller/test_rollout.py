@@ -7,6 +7,7 @@ from failover.model.ids import ClusterName
 from failover.model.journal import Run, RunState
 from tests.controller.test_region_loss_in_virtual_time import runs
 from tests.support.manifests import NGINX, SiteFleet, a_site
+from tests.support.policies import SLOW_PROBES
 
 KEY = ("apps", "deployments", "site", "nginx")
 
@@ -20,7 +21,7 @@ def versions(site: SiteFleet) -> dict[str, str]:
 
 
 async def changed(**request: Any) -> tuple[SiteFleet, Run]:
-    site = await a_site()
+    site = await a_site(changes={"timing": SLOW_PROBES})
     await site.deploy()
     await site.write(image="nginx:1.30")
     answer = await site.command(verb="start", **request)

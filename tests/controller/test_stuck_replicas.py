@@ -9,7 +9,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
 from failover.model.policy import OnShortage
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
-from tests.support.policies import NAME, WEB, policy
+from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
 from tests.support.twin_fleet import TwinFleet
 
 NORTH, SOUTH, WEST = "north-1", "south-1", "west-1"
@@ -18,7 +18,7 @@ NORTH, SOUTH, WEST = "north-1", "south-1", "west-1"
 async def lost_north(fault: str) -> TwinFleet:
     """North is lost, and what south gets cannot start."""
     shop = replace(policy().applications[0], on_shortage=OnShortage.PARTIAL)
-    fleet = await a_healthy_fleet(applications=(shop,))
+    fleet = await a_healthy_fleet(applications=(shop,), timing=SLOW_PROBES)
     if fault == "quota":
         fleet.clusters[SOUTH].limits.append(6)
     else:

@@ -16,12 +16,10 @@ from failover.model.policy import Window
 from failover.model.schedule import JobKind, Schedule
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
-from tests.support.policies import FAST, WEB
+from tests.support.policies import SLOW_PROBES, WEB
 from tests.support.twin_fleet import TwinFleet
 
 WEST = ClusterName("west-1")
-SLOW_PROBES = replace(FAST, interval_s=5.0, timeout_s=2.0, confirm_s=6.0)
-"""Probes every five seconds, because these tests last for hours of virtual time."""
 
 
 async def add_window(fleet: TwinFleet, *, begins_in_s: float, duration_s: float = 600.0) -> Windows:
@@ -85,7 +83,7 @@ def test_replicas_follow_the_window_and_come_back_at_its_end() -> None:
 def test_a_window_that_begins_during_an_incident_waits_until_it_is_over() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet(timing=SLOW_PROBES)
-        windows = await add_window(fleet, begins_in_s=60, duration_s=3600)
+        windows = await add_window(fleet, begins_in_s=90, duration_s=3600)
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: runs(fleet) and runs(fleet)[0].state is RunState.DONE, seconds=90)
         await follow(fleet, windows, 70)

@@ -36,6 +36,8 @@ REGIONS = ("north", "south", "west")
 WEB = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")
 NAME = "shop.example.test."
 FAST = Timing(profile=Profile.FAST, interval_s=1.0, timeout_s=1.0, confirm_s=2.0, stable_s=10.0)
+SLOW_PROBES = replace(FAST, interval_s=5.0, timeout_s=2.0, confirm_s=6.0)
+"""For stories that last long and do not ask how soon a loss is noticed: most of a virtual second's cost is its probes."""
 
 
 def cluster(region: str, number: int = 1, **changes: object) -> ClusterEntry:

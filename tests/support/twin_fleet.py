@@ -8,6 +8,7 @@ from typing import Any
 
 from failover.controller.app import SHIPPED_PACE, Controller, build
 from failover.controller.clock import InlineCompute
+from failover.controller.pace import Pace
 from failover.controller.ports import ApiServer, Identity, Ports
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
 from failover.lab.twins.store import StoreDisk, TwinStore
@@ -15,14 +16,21 @@ from failover.lab.twins.zone import TwinZone, ZoneWorld
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.observation import Observation, Outcome, VantageReport
-from failover.model.policy import Policy, WorkloadRef
+from failover.model.policy import Policy, Timing, WorkloadRef
 from failover.model.ports import Clock, Store
 from failover.model.telemetry import TelemetryEvent
 from failover.probes import ProbeRunner
 from tests.support.twin_prober import PathWorld, TwinProber
 
-VIRTUAL_PACE = replace(SHIPPED_PACE, tick_s=0.25, meters_its_loop=False)
-"""On a virtual clock, which has no lag: fewer turns of the loop make long stories short."""
+
+def virtual_pace(timing: Timing) -> Pace:
+    """On a virtual clock, which has no lag: fewer turns of the loop make long stories short.
+
+    The loop turns four times between two probes, and at least once a second. Tests ask the controller for its status; the
+    stored document is written seldom, and after every command.
+    """
+    tick_s = min(1.0, timing.interval_s / 4)
+    return replace(SHIPPED_PACE, tick_s=tick_s, status_every_s=15.0, meters_its_loop=False)
 
 
 @dataclass(slots=True)
@@ -53,7 +61,7 @@ class TwinFleet:
         }
         self.zones = {zone.name: ZoneWorld(zone, clock) for zone in policy.zones}
         self.log = Log()
-        self._pace = VIRTUAL_PACE if isinstance(clock, VirtualClock) else SHIPPED_PACE
+        self._pace = virtual_pace(policy.fleet.timing) if isinstance(clock, VirtualClock) else SHIPPED_PACE
         self.silent: set[str] = set()
         """Vantages that send nothing."""
         self.cut_off: set[str] = set()
@@ -96,13 +104,14 @@ class TwinFleet:
                 self._vantages.append(self._vantage(entry.name))
 
     def _vantage(self, name: str) -> ProbeRunner:
+        region = next(entry.region for entry in self.policy.fleet.vantages if entry.name == name)
         runner = ProbeRunner(
             vantage=name,  # type: ignore[arg-type]
             boot_id=f"boot-{name}",
             prober=TwinProber(name, self.paths, self.clock, self.random),
             clock=self.clock,
             source_of_random=self.random,
-            sink=lambda observation, ended: self._report(observation),
+            sink=lambda observation, ended: self._report(observation, region),
             jitter=self.policy.fleet.timing.jitter,
             meter=self._pace.meters_its_loop,
         )
@@ -110,9 +119,8 @@ class TwinFleet:
         runner.update(self.controller.definitions, self.policy.generation)
         return runner
 
-    def _report(self, observation: Observation) -> None:
+    def _report(self, observation: Observation, region: str) -> None:
         controller = self.controller
-        region = next(v.region for v in self.policy.fleet.vantages if v.name == observation.vantage)
         if controller is None or observation.vantage in self.silent or self._dead_region(region):
             return
         if observation.vantage in self.cut_off:
@@ -124,7 +132,7 @@ class TwinFleet:
             generation=observation.generation,
             observations=(observation,),
         )
-        asyncio.get_running_loop().call_later(0.05, lambda: controller.receive(report))
+        asyncio.get_running_loop().call_later(0.05, controller.receive, report)
 
     def _dead_region(self, region: str) -> bool:
         entries = [entry for entry in self.policy.fleet.clusters if entry.region == region]
