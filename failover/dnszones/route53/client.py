@@ -1,6 +1,7 @@
 """Opens boto3's client for one hosted zone: whose credentials, which partition of AWS, and the last check of a change."""
 
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -34,12 +35,25 @@ def open_client(entry: Zone, before_change: Callable[[], None]) -> Any:
         retries={"total_max_attempts": 1, "mode": "standard"},
         parameter_validation=True,
     )
-    client = boto3.Session(botocore_session=session, profile_name=profile or None).client(
+    account = boto3.Session(botocore_session=session, profile_name=profile or None)
+    # Only now: to ask for the loader reads the session's configuration, once and for all.
+    session.get_component("data_loader").file_loader = _api_descriptions()
+    client = account.client(
         "route53", region_name=_region(session), endpoint_url=entry.endpoint or None, config=config
     )
     event = "before-send.route-53.ChangeResourceRecordSets"
     client.meta.events.register(event, lambda **_: before_change())
     return client
+
+
+@cache
+def _api_descriptions() -> Any:
+    """Reads botocore's JSON files once for all hosted zones. They are megabytes, and hold no credentials or settings."""
+    from botocore.loaders import JSONFileLoader
+
+    files = JSONFileLoader()
+    files.load_file = cache(files.load_file)
+    return files
 
 
 def _region(session: Any) -> str:
