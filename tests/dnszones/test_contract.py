@@ -350,7 +350,7 @@ async def test_a_lagging_server_is_not_verified_by_a_matching_old_answer(
     assert not last.matches, "it gives the other address next"
     assert "lags" in last.detail
     lagging.set_lag(0.0)
-    await until_effective(zone, home)
+    await until_effective(zone, home, every_s=0.5)
 
 
 async def test_a_fence_of_a_newer_epoch_at_the_servers_is_no_lag(lagging: LaggingWorld) -> None:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -25,6 +26,7 @@ from failover.dnszones.rfc2136.zone import RFC2136Zone
 from failover.lab.nameserver import Faults, NameServer, empty_zone, new_key
 from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.route53 import Route53Fake
+from failover.lab.providers.service_account import Account
 from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
 from failover.lab.simulation.simulated_ports import SimZonePort
 from failover.lab.simulation.simulated_targets import SimZone
@@ -315,11 +317,18 @@ class Route53World(ProviderWorld):
         )
 
 
+@cache
+def _first_account() -> Account:
+    """Lends its key to the account of every world: an RSA key takes longer to make than most tests to run."""
+    return Account.generate()
+
+
 class CloudDNSWorld(ProviderWorld):
     fake: CloudDNSFake
 
     def __init__(self, directory: Path, **told: Any) -> None:
-        super().__init__(CloudDNSFake(APEX, **{"rate": 2000.0, "burst": 2000.0, **told}))
+        account = Account(key=_first_account().key)
+        super().__init__(CloudDNSFake(APEX, **{"rate": 2000.0, "burst": 2000.0, "account": account, **told}))
         self._directory = directory
 
     def _entry(self, servers: tuple[Server, ...]) -> Zone:

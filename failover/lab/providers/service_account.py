@@ -19,25 +19,24 @@ EMAIL = "failover@failover-lab.iam.gserviceaccount.com"
 class Account:
     """An account with one key, and the tokens issued to it."""
 
-    private_pem: str
+    key: rsa.RSAPrivateKey
     tokens: set[str] = field(default_factory=set)
 
     @classmethod
     def generate(cls) -> "Account":
         """Create an account with a new key."""
-        key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
-        pem = key.private_bytes(
-            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-        )
-        return cls(private_pem=pem.decode())
+        return cls(key=rsa.generate_private_key(public_exponent=65537, key_size=2048))
 
     def document(self, project: str, token_uri: str) -> dict[str, Any]:
         """The content of the key file."""
+        pem = self.key.private_bytes(
+            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        )
         return {
             "type": "service_account",
             "project_id": project,
             "private_key_id": "lab",
-            "private_key": self.private_pem,
+            "private_key": pem.decode(),
             "client_email": EMAIL,
             "client_id": "1",
             "token_uri": token_uri,
@@ -47,10 +46,8 @@ class Account:
         """Issue a token for a signed assertion. None if its signature or its time is invalid."""
         header, _, rest = parse_qs(form).get("assertion", [""])[0].partition(".")
         claims, _, signature = rest.partition(".")
-        key = serialization.load_pem_private_key(self.private_pem.encode(), None)
-        assert isinstance(key, rsa.RSAPrivateKey)
         try:
-            key.public_key().verify(
+            self.key.public_key().verify(
                 _decode(signature), f"{header}.{claims}".encode(), padding.PKCS1v15(), hashes.SHA256()
             )
             claim_set = json.loads(_decode(claims))
