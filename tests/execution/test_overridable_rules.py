@@ -23,7 +23,10 @@ FIRM = {
 def refusals_in_the_source() -> Iterator[tuple[str, str, bool]]:
     """(place, code, overridable) of every refusal that is built outside of the table's own `refuse`."""
     for path in sorted(PACKAGE.rglob("*.py")):
-        for node in ast.walk(ast.parse(path.read_text())):
+        source = path.read_text()
+        if "Refusal" not in source:
+            continue
+        for node in ast.walk(ast.parse(source)):
             if not isinstance(node, ast.Call) or getattr(node.func, "id", "") != "Refusal":
                 continue
             given = {item.arg: item.value for item in node.keywords}

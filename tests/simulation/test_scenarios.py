@@ -56,11 +56,14 @@ def test_every_post_mortem_of_the_issue_is_told() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(SCRIPTS))
-def test_the_scenario_holds_with_every_oracle_watching(name: str) -> None:
-    result = played(name).result
+def test_the_scenario_holds_with_every_oracle_watching_and_each_expectation_can_fail(name: str) -> None:
+    found = played(name)
+    result = found.result
     assert result.unmet == []
     assert [str(item) for item in result.violations] == []
     assert result.checks > 0
+    assert found.asked >= 4
+    assert found.believed == []
 
 
 def test_the_same_scenario_gives_the_same_log() -> None:
@@ -98,13 +101,6 @@ def contradicted(expect: Expect) -> Iterator[tuple[str, Expect]]:
         value = contrary[name](getattr(expect, name))
         if value is not None:
             yield name, Expect.model_construct(**{name: value})
-
-
-@pytest.mark.parametrize("name", sorted(SCRIPTS))
-def test_each_expectation_of_it_can_fail(name: str) -> None:
-    found = played(name)
-    assert found.asked >= 4
-    assert found.believed == []
 
 
 BROKEN = {
