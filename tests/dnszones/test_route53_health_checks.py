@@ -103,6 +103,15 @@ async def test_a_check_that_was_deleted_makes_no_stranger_of_the_record_beside_i
     assert world.beside() == {EAST: made[EAST], WEST: ""}
 
 
+async def test_no_check_is_created_for_an_address_that_has_one(world: Prepared) -> None:
+    zone = world.opened()
+    (served, _), (missing, _), *_ = await zone.find_checks(clusters())
+    made = dict(await zone.prepare(clusters(), [(served, "an-earlier-one"), (missing, "")]))
+    assert made[served] == "an-earlier-one"
+    found = dict(await zone.find_checks(clusters()))
+    assert (found[served], found[missing]) == ("", made[missing])
+
+
 async def test_a_reference_that_is_used_up_by_a_deletion_is_not_the_end(world: Prepared) -> None:
     zone = world.opened()
     first = dict(await zone.prepare(clusters()))

@@ -198,14 +198,15 @@ def prepare_checks(policies: Path, zone: str, *, yes: bool = False) -> bool:
             f"no name in zone {zone} says weights: true, and health checks stand beside weighted records"
         )
 
-    async def checks(*, create: bool) -> tuple[tuple[str, str], ...]:
+    async def checks(complete: Sequence[tuple[str, str]] = ()) -> tuple[tuple[str, str], ...]:
+        """List the checks; or, given such a list, create those that it lacks."""
         opened = Route53Zone(entry, mono=lambda: SystemClock().now().mono)
         try:
-            return await (opened.prepare(clusters) if create else opened.find_checks(clusters))
+            return await (opened.prepare(clusters, complete) if complete else opened.find_checks(clusters))
         finally:
             await opened.close()
 
-    found = asyncio.run(checks(create=False))
+    found = asyncio.run(checks())
     missing = [address for address, number in found if not number]
     if missing:
         render.talk(
@@ -213,7 +214,7 @@ def prepare_checks(policies: Path, zone: str, *, yes: bool = False) -> bool:
             "AWS bills each check, and it stays even if the records are not changed afterwards."
         )
         confirm(zone, yes=yes)
-        found = asyncio.run(checks(create=True))
+        found = asyncio.run(checks(complete=found))
     for address, number in found:
         render.talk(f"{address}: health check {number}")
     return bool(missing)

@@ -87,16 +87,18 @@ class Route53Zone(ProviderZone):
         listed = await self._list_checks(urgent=True)
         return tuple((item.value, listed.unedited(item)) for item in endpoints_of(self.name, clusters))
 
-    async def prepare(self, clusters: Sequence[ClusterEntry]) -> tuple[tuple[str, str], ...]:
-        """Create a health check for each address of the clusters. Returns (address, id) pairs.
+    async def prepare(
+        self, clusters: Sequence[ClusterEntry], found: Sequence[tuple[str, str]] = ()
+    ) -> tuple[tuple[str, str], ...]:
+        """Create a health check for each address of the clusters that has none in `found`. Returns (address, id) pairs.
 
         DNS answers stay the same: the next change of a weighted name puts the checks beside its records. Raises
         TargetError.
         """
         self.use_checks_of(clusters)
-        made = []
+        made, existing = [], dict(found)
         for endpoint in self._endpoints:
-            made.append((endpoint.value, await self._create_check(endpoint)))
+            made.append((endpoint.value, existing.get(endpoint.value) or await self._create_check(endpoint)))
         self._checks_read_at = self._checks_due_at = float("-inf")
         return tuple(made)
 
