@@ -7,6 +7,16 @@ import pytest
 from failover.lab.simulation import player, trace
 from failover.lab.simulation.oracles import ORACLES
 from failover.lab.simulation.oracles.base import Oracle, Panel
+from failover.lab.simulation.oracles.freeze_and_warm_up import WarmUpFirst
+
+SEED_WITH_MANIFESTS = 1008
+STORY = (
+    ("version-deployed", 30.0, 20.0),
+    ("region-killed", 60.0, 60.0),
+    ("clock-forward", 130.0, 10.0),
+    ("cluster-leaves-the-policy", 160.0, 20.0),
+)
+"""Fault, its start and its duration in seconds."""
 
 
 def memory_of(oracle: Oracle) -> str:
@@ -25,28 +35,31 @@ def test_an_oracle_that_names_reads_asks_for_them() -> None:
     assert [kind for kind in naming if not kind.sees_reads] == []
 
 
-@pytest.mark.parametrize("seed", [1, 2])
-def test_a_read_changes_no_oracle_that_does_not_ask_for_it(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    changed: set[str] = set()
+def test_a_read_changes_no_oracle_that_does_not_ask_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    changed: set[type[Oracle]] = set()
 
     class TellsAll(Panel):
-        """Passes the first read after each other event to all oracles."""
+        """Passes the first read after each other event to all oracles, and notes which of them it changes."""
 
         told = False
 
         def see(self, event: trace.Event) -> None:
-            super().see(event)
             read = isinstance(event, trace.TargetRead)
-            for oracle in self.oracles if read and not self.told else ():
-                if not oracle.sees_reads:
+            if read and not self.told:
+                for oracle in self.oracles:
                     before = memory_of(oracle)
                     oracle.see(event)
                     if memory_of(oracle) != before:
-                        changed.add(oracle.label())
+                        changed.add(type(oracle))
+            else:
+                super().see(event)
             self.told = read
 
     monkeypatch.setattr(player, "Panel", TellsAll)
-    player.play(seed)
-    assert changed == set()
+    schedule = [
+        player.ScheduledFault(number=number, fault=fault, at=at, seconds=seconds)
+        for number, (fault, at, seconds) in enumerate(STORY)
+    ]
+    assert set(player.play(SEED_WITH_MANIFESTS, schedule).faults) == {fault for fault, _, _ in STORY}
+    assert WarmUpFirst in changed, "it names no read, yet follows the world at every event"
+    assert [kind for kind in changed if not kind.sees_reads] == []
