@@ -5,6 +5,7 @@ are shared, so a test takes names of its own in them (`bind_pair.add_zone`, a na
 a shared server brings it back, and one that cannot promise that starts a server of its own.
 """
 
+import os
 import signal
 from collections.abc import Iterable, Iterator
 from typing import Any

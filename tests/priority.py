@@ -1,6 +1,6 @@
 """How processes that only compute share the cores with labs and servers.
 
-`python -m tests.priority COMMAND…` runs a command on the time that all other processes leave.
+`python -m tests.priority COMMAND…` runs a command that gives way to all tests.
 
 Linux switches between busy processes every few milliseconds, and each switch empties the core's caches. With three such
 processes on a core, the same Python code takes a quarter more CPU. Longer time slices (Linux 6.12 and later) avoid that, and
@@ -12,9 +12,9 @@ import os
 import platform
 import struct
 import sys
-from contextlib import suppress
 
-NICENESS = 5
+TESTS, BACKGROUND = 5, 12
+"""Niceness of computing tests, and of a command that gives way to those too."""
 SLICE_NS = 50_000_000
 SCHED_SETATTR = {"x86_64": 314, "aarch64": 274}
 """The number of the system call, by machine. Neither Python nor Debian 12's glibc has a function for it."""
@@ -22,9 +22,9 @@ SCHED_ATTR = struct.Struct("IIQiIQQQ")
 """sched_setattr(2): size, policy, flags, nice, priority, runtime, deadline, period."""
 
 
-def give_way() -> None:
+def give_way(by: int = TESTS) -> None:
     """Lower the priority of this process and its children, and ask for long time slices. A system may ignore that."""
-    niceness = os.nice(NICENESS)
+    niceness = os.nice(by)
     number = SCHED_SETATTR.get(platform.machine())
     if sys.platform == "linux" and number is not None:
         wanted = SCHED_ATTR.pack(SCHED_ATTR.size, os.SCHED_BATCH, 0, niceness, 0, SLICE_NS, 0, 0)
@@ -32,10 +32,8 @@ def give_way() -> None:
 
 
 def main() -> None:
-    """Become the command of the command line, at the lowest priority."""
-    give_way()
-    with suppress(AttributeError, OSError):  # only Linux has this policy, and a sandbox may refuse it
-        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    """Become the command of the command line."""
+    give_way(BACKGROUND)
     os.execvp(sys.argv[1], sys.argv[1:])
 
 
