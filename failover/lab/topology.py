@@ -15,8 +15,10 @@ ZONE = "lab.test"
 
 NODE = {"cpu": "32", "memory": "128Gi", "pods": "250"}
 """Allocatable resources of a node, unless a lab sets its own."""
-TIMING = {"rise": 3, "stable": "10s", "inventoryInterval": "2s", "inventoryMaxAge": "10s"}
-"""A lab warms up and lets a region return sooner than any profile. It confirms a loss as its profile does."""
+TIMING = {"stable": "10s", "inventoryInterval": "2s", "inventoryMaxAge": "10s"}
+"""A lab lets a region return sooner than any profile. It confirms a loss as its profile does."""
+RISE = 3
+"""Successes until a vote is up, half of the profiles' number. A lab that sets `fall` keeps the profile's: `rise` may not be less."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -182,7 +184,7 @@ def _fleet(lab: Lab, digests: dict[str, str], ca_file: Path, kubeconfig: Path) -
         )
     return {
         "profile": lab.profile,
-        "timing": {**TIMING, **lab.timing},
+        "timing": {**TIMING, **({} if "fall" in lab.timing else {"rise": RISE}), **lab.timing},
         "probes": {"allowCidrs": ["127.0.0.0/8"]},
         "providers": [
             {
