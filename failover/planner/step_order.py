@@ -70,7 +70,7 @@ class StepOrder:
         return tuple(ordered)
 
     def _is_idle(self) -> bool:
-        """After a loss, no replica and no name changes: so it is for as long as an outage lasts that was answered."""
+        """True if, after a loss, no replica and no name has to change: the usual case once an outage is handled."""
         changes = self.traffic.changes or self.sheds or self.placed_elsewhere
         scales = any(move.additions or move.taken_back for move in self.moves)
         return self.fleet.unplanned and not changes and not scales

@@ -100,7 +100,7 @@ def witnesses_by_region(fleet: Fleet, blind: BlindVantages) -> tuple[Witnesses, 
 
 
 def short_of_witnesses(fleet: Fleet, blind: BlindVantages) -> tuple[Witnesses, ...]:
-    """For the regions whose loss too few vantages would see."""
+    """The witnesses of each region whose loss too few vantages would see."""
     spared = all(
         len(fleet.outside_vantages(region)) - len(blind.get(region, ())) >= fleet.quorum
         for region in fleet.regions()

@@ -11,7 +11,8 @@ def use_small_read_buffers() -> None:
 
     asyncio takes 256 KiB for each TLS connection, and as much again for each read. Every probe opens a connection, and the
     system maps and clears those pages each time: a tenth of a vantage's CPU. asyncio has no option for the size, so this sets
-    its class attributes. A Python that ignores them is only slower.
+    its class attributes. A Python without them is only slower.
     """
-    sslproto.SSLProtocol.max_size = READ_BYTES
-    selector_events._SelectorSocketTransport.max_size = READ_BYTES  # type: ignore[attr-defined]
+    for module, name in ((sslproto, "SSLProtocol"), (selector_events, "_SelectorSocketTransport")):
+        if hasattr(module, name):
+            getattr(module, name).max_size = READ_BYTES

@@ -26,8 +26,8 @@ from tests.support.twin_prober import PathWorld, TwinProber
 def virtual_pace(timing: Timing) -> Pace:
     """On a virtual clock, which has no lag: fewer turns of the loop make long stories short.
 
-    The loop turns four times between two probes, and at least once a second. Tests ask the controller for its status; the
-    stored document is written seldom, and after every command.
+    The loop turns four times between two probes, and at least once a second. Tests ask the controller for its status. It
+    stores the status after a command that changes something, and every 15 s; only then does it read what other processes stored.
     """
     tick_s = min(1.0, timing.interval_s / 4)
     return replace(SHIPPED_PACE, tick_s=tick_s, status_every_s=15.0, meters_its_loop=False)

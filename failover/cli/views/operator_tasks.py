@@ -220,7 +220,7 @@ def _missing_again(status: Row) -> list[str]:
 
 
 def _override_options(codes: set[str]) -> str:
-    """` --override RULE` for each of these rules that a person may well override."""
+    """` --override RULE` for each of these rules that `status` suggests overriding."""
     from failover.controller.decisions.by_hand import OVERRIDES
 
     return "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)

@@ -129,7 +129,7 @@ def _wanted(
     inventories: Mapping[ClusterName, ClusterInventory],
     displaced: DisplacedReplicas,
 ) -> int | None:
-    """Replicas that the fleet is asked to run for clients; None if no inventory tells of one of its clusters."""
+    """Replicas that the fleet is asked to run for clients; None if the workload is unknown in one of its clusters."""
     wanted = displaced.unplaced.get((application, workload.ref), 0)
     for rule in workload.placement:
         if (rule.cluster, application) in displaced.away:

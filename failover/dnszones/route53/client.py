@@ -36,7 +36,7 @@ def open_client(entry: Zone, before_change: Callable[[], None]) -> Any:
         parameter_validation=True,
     )
     account = boto3.Session(botocore_session=session, profile_name=profile or None)
-    # Only now: to ask for the loader reads the session's configuration, once and for all.
+    # This comes after the profile: getting the loader freezes the session's configuration.
     session.get_component("data_loader").file_loader = _api_descriptions()
     client = account.client(
         "route53", region_name=_region(session), endpoint_url=entry.endpoint or None, config=config

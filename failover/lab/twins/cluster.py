@@ -243,7 +243,7 @@ class TwinCluster:
         self._world = world
         self._latency_s = latency_s
         self._read: dict[WorkloadRef, tuple[object, WorkloadState]] = {}
-        """What the last inventory said of each workload, with all that it was made from."""
+        """By workload: the inputs of its last reported state, and that state."""
         self._requests = TwinRequests(world.objects, world.name, self._reach)
         self._objects = ObjectClient(
             self._requests, self._requests.read_named, world.clock, self._send_object
