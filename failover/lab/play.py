@@ -14,6 +14,7 @@ from failover.lab.faults import switch
 from failover.lab.presets import make_lab
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.scenario import Scenario, ScenarioError, load_scenario
+from failover.lab.used_folder import set_earlier_state_aside
 from failover.model.codec import to_plain
 from failover.model.records import CAPABILITIES
 
@@ -32,6 +33,8 @@ def play(
     """Play a scenario by name or file. Returns the exit code, 0 if all expectations are met."""
     try:
         scenario = load_scenario(name)
+        if keep is not None:
+            _start_afresh(keep.resolve(), talk)
     except ScenarioError as error:
         talk(str(error))
         return 64
@@ -52,6 +55,11 @@ def play(
     else:
         _print_report(scenario, found, line)
     return 0 if found["holds"] else 1
+
+
+def _start_afresh(folder: Path, talk: WriteLine) -> None:
+    if (aside := set_earlier_state_aside(folder)) is not None:
+        talk(f"this lab starts from scratch; the state of the earlier one is now in {aside}")
 
 
 def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) -> None:
@@ -96,6 +104,7 @@ def up(
     feature that is asked for.
     """
     lab = LabProcesses(make_lab(**dns_of(dns, weights=weights)), directory.resolve())
+    _start_afresh(lab.folder, talk)
     try:
         lab.prepare()
         for name in (REQUEST_FILE, ANSWER_FILE):  # requests to an earlier lab

@@ -188,6 +188,27 @@ def test_nothing_that_is_typed_ends_the_lab_and_nothing_is_left_for_the_next(tmp
     assert "no lab runs in" in done.stderr
 
 
+def test_a_new_lab_sets_the_old_state_aside_and_disturbs_no_lab_that_runs(tmp_path: Path) -> None:
+    folder = tmp_path / "failover-lab"
+    for name in ("state", "state.1"):
+        (folder / name).mkdir(parents=True)
+        (folder / name / "journal").write_text(name)
+    (folder / "names.json").write_text("{}")
+    up = start(tmp_path, "lab", "up", "--no-controller")
+    try:
+        assert up.stdout is not None
+        assert f"now in {folder / 'state.2'}" in up.stdout.readline()
+        assert up.stdout.readline().startswith("export")
+        second = failover(tmp_path, "lab", "up")
+        assert (second.returncode, "a lab already runs" in second.stderr) == (64, True)
+        assert failover(tmp_path, "lab", "fault", "region", "north").returncode == 0
+    finally:
+        up.send_signal(signal.SIGINT)
+        up.communicate(timeout=120)
+    kept = {path.parent.name: path.read_text() for path in folder.glob("state*/journal")}
+    assert kept == {"state.1": "state.1", "state.2": "state"}
+
+
 def test_the_zone_of_a_provider_that_is_down_is_unknown_and_not_empty(tmp_path: Path) -> None:
     lab_up, fault = (line.split()[1:] for line in TWO_PROVIDERS)
     up = start(tmp_path, *lab_up)
