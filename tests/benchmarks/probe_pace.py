@@ -20,6 +20,7 @@ from failover.lab.endpoints import Endpoint
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeKind, Signal
 from failover.probes import ProberSet, ProbeRunner
+from failover.web.read_buffers import use_small_read_buffers
 from tests.benchmarks.figures import Figure
 
 PAIRS = 1000
@@ -86,6 +87,7 @@ def _definitions(certificates: LabCertificates, port: int, hole: int) -> list[Pr
 
 async def _probe(certificates: LabCertificates, port: int, hole: int) -> tuple[float, float]:
     """(p99 lag in ms, percent of a core). Lag: how much later than its schedule a healthy probe started."""
+    use_small_read_buffers()  # as a vantage does
     prober = ProberSet(allow_cidrs=("127.0.0.0/8",))
     ended: dict[tuple[str, str], list[float]] = {}
     failed: list[str] = []
