@@ -251,3 +251,16 @@ def test_a_zone_that_stays_open_expects_what_the_policy_says_now() -> None:
     second = replace(first, fleet=replace(made.fleet, clusters=entries))
     assert open_zones(second, LoopClock(), opened)[zone.name] is one
     assert before.isdisjoint(item.reference for item in one._endpoints)
+
+
+async def test_the_warning_of_missing_checks_ends_with_the_change_that_attaches_them(world: Prepared) -> None:
+    controller, command = world.opened(), world.opened()
+
+    async def warnings() -> str:
+        return " ".join(item.sentence for item in await controller.check([(PLAIN.name, "A")]))
+
+    await write(controller, None, WEIGHTED, 0)
+    assert f"{EAST}, {WEST} have no health checks that match their probes" in await warnings()
+    await command.prepare(clusters())
+    await write(controller, WEIGHTED, WEIGHTED, 1)
+    assert "no health check" not in await warnings()

@@ -23,6 +23,9 @@ from failover.probes.cluster_state import nodes_result, result_of, workloads_res
 
 SERVERS_EVERY_S = 30.0
 HEALTH_EVERY_S = 600.0
+HEALTH_AGAIN_S, ZONE_QUIET_S = 60.0, 5.0
+"""A zone that changed while it had a warning is checked again once it has been quiet for `ZONE_QUIET_S`, but at most every
+`HEALTH_AGAIN_S`: a check lists the whole zone, and runs need the provider's requests."""
 FENCE_EVERY_S = 60.0
 SILENT_AFTER_S, SILENT_FOR_S = 2.0, 30.0
 """A cluster is silent if a reading failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
@@ -305,8 +308,7 @@ class ObservedFleet:
         update.
         """
         zone, now = self._ports.zones.get(name), self._ports.clock.now().mono
-        asked = now - self._asked_health.get(name, float("-inf")) < HEALTH_EVERY_S
-        if zone is None or asked or not zone.capabilities.http_api:
+        if zone is None or not zone.capabilities.http_api or not self._health_is_due(name, now):
             return
         self._asked_health[name] = now
         problems = await zone.check(zone_names(policy.applications, name)[0])
@@ -318,6 +320,14 @@ class ObservedFleet:
         quotas = self.zone_quotas.get(name)
         if quotas != ():  # () means that the provider has no quotas
             self._ports.telemetry.emit(quota_event(name, quotas, self._ports.clock.now().wall))
+
+    def _health_is_due(self, name: ZoneName, now: float) -> bool:
+        """Whether to check a zone now. It is due sooner after a change that may have ended one of its warnings."""
+        asked, changed = self._asked_health.get(name, NEVER), self._changed_at.get(name, NEVER)
+        if now - asked >= HEALTH_EVERY_S:
+            return True
+        outdated = bool(self.zone_warnings.get(name)) and changed > asked
+        return outdated and now - changed >= ZONE_QUIET_S and now - asked >= HEALTH_AGAIN_S
 
     def reads(self, cluster: ClusterName) -> bool:
         """Whether the latest reading of a cluster succeeded."""

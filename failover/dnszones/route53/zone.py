@@ -334,9 +334,12 @@ class Route53Zone(ProviderZone):
             said.append(f"the health checks cannot be listed (last success: {since}): {self._checks_error}")
         missing = [item.value for item in self._endpoints if listed and not self._checks.of(item)]
         if missing:
-            said.append(
-                f"{', '.join(missing)} has no health check that matches its probe: run `failover dns prepare {self.name}`"
+            lack = (
+                "has no health check that matches its probe"
+                if len(missing) == 1
+                else "have no health checks that match their probes"
             )
+            said.append(f"{', '.join(missing)} {lack}: run `failover dns prepare {self.name}`")
         return tuple(servers), tuple(said)
 
     async def _locked(self, keys: Collection[Key]) -> list[str]:
