@@ -92,9 +92,11 @@ async def test_with_every_check_in_place_only_the_records_are_confirmed(person: 
     assert await person.prepares(yes=True) == exit_codes.DONE
     assert person.verbs == ["plan", "start"]
     checks = dict(person.providers.aws.checks)
+    assert all(f"health check {number} was created" in person.told for number in checks)
+    assert "the health checks are attached to the weighted records" in person.told
     assert await person.prepares("aws") == exit_codes.DONE
     assert person.told.count("Type aws") == 1
-    assert all(f"health check {number}" in person.told for number in checks)
+    assert all(f"health check {number} exists already" in person.told for number in checks)
     assert await person.prepares("no") == exit_codes.ERROR
     assert person.told.endswith("nothing was changed")
     assert person.providers.aws.checks == checks
@@ -113,6 +115,7 @@ async def test_a_check_is_replaced_only_after_confirmation(person: Person, how: 
     assert [address for address in ADDRESSES if address in person.told] == ADDRESSES[:1]
     assert await person.prepares("aws", "aws") == exit_codes.DONE
     assert len(checks) == len(before) + 1
+    assert (person.told.count("was created"), person.told.count("exists already")) == (1, len(ADDRESSES) - 1)
     assert await person.prepares("aws") == exit_codes.DONE, "the replacement is found"
 
 

@@ -121,6 +121,10 @@ def dns_prepare(
     from failover.cli.views.zones import prepare_checks
 
     created = prepare_checks(policy_directory(policies), zone, yes=yes)
+    render.talk(
+        "Next, the health checks are attached to the weighted records. Addresses and weights stay the same, "
+        "so a plan shows these names as adopted unchanged."
+    )
     code = move(
         place_of(state, policies, take_over),
         kind="adoption",

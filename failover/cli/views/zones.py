@@ -216,7 +216,9 @@ def prepare_checks(policies: Path, zone: str, *, yes: bool = False) -> bool:
         confirm(zone, yes=yes)
         found = asyncio.run(checks(complete=found))
     for address, number in found:
-        render.talk(f"{address}: health check {number}")
+        render.talk(
+            f"{address}: health check {number} {'was created' if address in missing else 'exists already'}"
+        )
     return bool(missing)
 
 
