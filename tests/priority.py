@@ -13,7 +13,7 @@ import platform
 import struct
 import sys
 
-TESTS, BACKGROUND = 5, 12
+TESTS_NICENESS, COMMAND_NICENESS = 5, 12
 """Niceness of computing tests, and of a command that gives way to those too."""
 SLICE_NS = 50_000_000
 SCHED_SETATTR = {"x86_64": 314, "aarch64": 274}
@@ -22,9 +22,9 @@ SCHED_ATTR = struct.Struct("IIQiIQQQ")
 """sched_setattr(2): size, policy, flags, nice, priority, runtime, deadline, period."""
 
 
-def give_way(by: int = TESTS) -> None:
+def give_way(increment: int = TESTS_NICENESS) -> None:
     """Lower the priority of this process and its children, and ask for long time slices. A system may ignore that."""
-    niceness = os.nice(by)
+    niceness = os.nice(increment)
     number = SCHED_SETATTR.get(platform.machine())
     if sys.platform == "linux" and number is not None:
         wanted = SCHED_ATTR.pack(SCHED_ATTR.size, os.SCHED_BATCH, 0, niceness, 0, SLICE_NS, 0, 0)
@@ -32,8 +32,8 @@ def give_way(by: int = TESTS) -> None:
 
 
 def main() -> None:
-    """Become the command of the command line."""
-    give_way(BACKGROUND)
+    """Lower the priority, then replace this process with the given command."""
+    give_way(COMMAND_NICENESS)
     os.execvp(sys.argv[1], sys.argv[1:])
 
 

@@ -87,7 +87,7 @@ class ProbeDefinition:
     @property
     def key(self) -> tuple[str, str, str]:
         """Identifies the series of observations: cluster, application, signal."""
-        return (self.subject.cluster, self.subject.application or "", str(self.signal))
+        return (*self.subject.key, self.signal.value)
 
     def by_address(self) -> "tuple[ProbeDefinition, ...]":
         """One definition for each address of the endpoint."""

@@ -214,7 +214,7 @@ class Judgement:
 
     def of(self, subject: Subject) -> Verdict | None:
         """The verdict of a subject, or None where it is not judged."""
-        return self._by_key.get((subject.cluster, subject.application or ""))
+        return self._by_key.get(subject.key)
 
     def of_cluster(self, cluster: ClusterName) -> Verdict | None:
         """The verdict of a cluster as a whole."""
@@ -222,7 +222,7 @@ class Judgement:
 
     @cached_property
     def _by_key(self) -> Mapping[tuple[str, str], Verdict]:
-        return {(item.subject.cluster, item.subject.application or ""): item for item in self.verdicts}
+        return {verdict.subject.key: verdict for verdict in self.verdicts}
 
     def intermittent_at(self, cluster: ClusterName) -> IntermittentFailure | None:
         """The intermittent failure of a cluster, or None."""

@@ -6,7 +6,7 @@ import pytest
 
 from failover.lab.simulation import player, trace
 from failover.lab.simulation.oracles import ORACLES
-from failover.lab.simulation.oracles.base import Oracle, Panel
+from failover.lab.simulation.oracles.base import Oracle, OracleDispatcher
 from failover.lab.simulation.oracles.freeze_and_warm_up import WarmUpFirst
 
 SEED_WITH_MANIFESTS = 1008
@@ -38,7 +38,7 @@ def test_an_oracle_that_names_reads_asks_for_them() -> None:
 def test_a_read_changes_no_oracle_that_does_not_ask_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
     changed: set[type[Oracle]] = set()
 
-    class TellsAll(Panel):
+    class TellsAll(OracleDispatcher):
         """Passes the first read after each other event to all oracles, and notes which of them it changes."""
 
         told = False
@@ -55,7 +55,7 @@ def test_a_read_changes_no_oracle_that_does_not_ask_for_it(monkeypatch: pytest.M
                 super().see(event)
             self.told = read
 
-    monkeypatch.setattr(player, "Panel", TellsAll)
+    monkeypatch.setattr(player, "OracleDispatcher", TellsAll)
     schedule = [
         player.ScheduledFault(number=number, fault=fault, at=at, seconds=seconds)
         for number, (fault, at, seconds) in enumerate(STORY)

@@ -4,7 +4,7 @@ It asks the providers itself and needs no controller.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -25,6 +25,9 @@ from failover.model.policy import Policy, Zone
 from failover.model.ports import DNSZone
 from failover.model.records import RecordSet, ZoneState
 from failover.policy import load_directory
+
+Checks = tuple[tuple[str, str], ...]
+"""Route 53 health checks as (address, id); the id is "" where an address has none."""
 
 
 def show_status(policies: Path, state: Path, zones: Sequence[str], output: render.Format) -> int:
@@ -198,15 +201,14 @@ def prepare_checks(policies: Path, zone: str, *, yes: bool = False) -> bool:
             f"no name in zone {zone} says weights: true, and health checks stand beside weighted records"
         )
 
-    async def checks(complete: Sequence[tuple[str, str]] = ()) -> tuple[tuple[str, str], ...]:
-        """List the checks; or, given such a list, create those that it lacks."""
+    async def with_zone(ask: Callable[[Route53Zone], Awaitable[Checks]]) -> Checks:
         opened = Route53Zone(entry, mono=lambda: SystemClock().now().mono)
         try:
-            return await (opened.prepare(clusters, complete) if complete else opened.find_checks(clusters))
+            return await ask(opened)
         finally:
             await opened.close()
 
-    found = asyncio.run(checks())
+    found = asyncio.run(with_zone(lambda opened: opened.find_checks(clusters)))
     missing = [address for address, number in found if not number]
     if missing:
         render.talk(
@@ -214,7 +216,7 @@ def prepare_checks(policies: Path, zone: str, *, yes: bool = False) -> bool:
             "AWS bills each check, and it stays even if the records are not changed afterwards."
         )
         confirm(zone, yes=yes)
-        found = asyncio.run(checks(complete=found))
+        found = asyncio.run(with_zone(lambda opened: opened.prepare(clusters, found)))
     for address, number in found:
         render.talk(
             f"{address}: health check {number} {'was created' if address in missing else 'exists already'}"

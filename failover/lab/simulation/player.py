@@ -21,7 +21,7 @@ from .faults.registry import NoEffect, drawn_faults, faults_of_manifests
 from .fleet import DEPLOYS_EVERY, TTL_S, Shape, shape_of
 from .liveness import check_liveness
 from .oracles import ORACLES, Violation
-from .oracles.base import Oracle, Panel, Runs
+from .oracles.base import Oracle, OracleDispatcher, Runs
 from .simulated_operators import (
     answer_waiting_runs,
     deploy_first_version,
@@ -207,7 +207,7 @@ async def _play_world(
     oracles = [kind(world, runs) for kind in ORACLES]
     counts = CoverageCounts(result)
     world.observation_watchers = [runs.observations.add]
-    world.watchers = [runs.see, counts.see, Panel(oracles).see]
+    world.watchers = [runs.see, counts.see, OracleDispatcher(oracles).see]
     phases = _play_phases(world, result, fault_phase_s, least_s, only)
     found: list[Violation] = []
     if await _play_to_the_end(phases, oracles, until):

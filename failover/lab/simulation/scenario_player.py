@@ -23,7 +23,7 @@ from .ideal_operator import IdealOperator
 from .liveness import check_liveness
 from .lost_requests import LostRequests, Second
 from .oracles import ORACLES, Violation
-from .oracles.base import Panel, Runs
+from .oracles.base import OracleDispatcher, Runs
 from .player import wait_until_healthy, wait_until_settled
 from .scenario_file import KINDS, Expect, Moment, Script, Settings
 from .world import SimulatedWorld
@@ -118,7 +118,7 @@ async def _play(script: Script, found: Staged, on_check: CheckHook | None) -> No
     runs, recorder = Runs(), ChangeRecorder()
     oracles = [kind(world, runs) for kind in ORACLES]
     world.observation_watchers = [runs.observations.add]
-    world.watchers = [runs.see, recorder.see, Panel(oracles).see]
+    world.watchers = [runs.see, recorder.see, OracleDispatcher(oracles).see]
     world.boot()
     world.start_vantages()
     await wait_until_healthy(world)

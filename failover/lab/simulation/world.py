@@ -160,8 +160,7 @@ class SimulatedWorld(TrueState):
 
         def heard(observation: Observation) -> None:
             now = self.mono
-            subject = observation.subject
-            actual = prober.actual[subject.cluster, subject.application or "", observation.signal]
+            actual = prober.actual[(*observation.subject.key, observation.signal.value)]
             self.note_observation(trace.ObservationReceived(now, process.holder, observation, now, actual))
 
         controller.on_own_observation = heard

@@ -21,7 +21,7 @@ class NodeReport:
 def report_nodes(
     nodes: int, size: Resources, requests: Mapping[WorkloadRef, Resources], wanted: Mapping[WorkloadRef, int]
 ) -> NodeReport:
-    """What an inventory reports of so many nodes of this size."""
+    """Place the wanted replicas on `nodes` nodes of this size, and return what an inventory reports."""
     amounts: dict[str, int] = {}
     for ref, replicas in wanted.items():
         for name, amount in requests[ref].amounts():

@@ -69,7 +69,7 @@ class Oracle:
     invariant: ClassVar[str] = ""
     about: ClassVar[str] = ""
     sees_reads: ClassVar[bool] = False
-    """Most events are `TargetRead`, and few oracles need them: those that check reads, or note the time by them."""
+    """Whether the oracle gets `TargetRead` events. Most events are reads, and few oracles need them."""
 
     def __init__(self, world: SimulatedWorld, runs: "Runs") -> None:
         self.world = world
@@ -110,7 +110,7 @@ class Oracle:
             self.violated(at, sentence)
 
 
-class Panel:
+class OracleDispatcher:
     """Passes each event to the oracles, in their order; a read only to those that ask for reads."""
 
     def __init__(self, oracles: Sequence[Oracle]) -> None:
