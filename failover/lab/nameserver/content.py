@@ -32,7 +32,7 @@ class Records:
 
     ttl: int
     rdatas: frozenset[dns.rdata.Rdata]
-    choices: tuple[tuple[int, frozenset[dns.rdata.Rdata]], ...] = ()
+    choices: tuple[tuple[float, frozenset[dns.rdata.Rdata]], ...] = ()
 
     @property
     def given(self) -> frozenset[dns.rdata.Rdata]:

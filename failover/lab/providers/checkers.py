@@ -2,20 +2,27 @@
 
 * TCP: the connection must succeed within 4 s.
 * HTTP and HTTPS: also a status of 2xx or 3xx within another 2 s. Certificates are not verified.
+* `SearchString`: also this text in the first 5,120 bytes of the body.
 * `FailureThreshold` equal results in a row change the state.
 
-The real interval is 10 or 30 s; the lab may use a shorter one.
+The real interval is 10 or 30 s; the lab may use a shorter one. The checkers look up no name and connect to loopback
+only: a check of any other endpoint keeps its state.
 """
 
 import asyncio
+from collections.abc import Mapping
 from dataclasses import replace
+from ipaddress import ip_address
+from typing import Any
 
 import aiohttp
 
+from failover.lab.providers.alias_targets import LoadBalancer, listed_balancer
 from failover.lab.providers.route53 import Route53Fake
-from failover.lab.providers.route53_checks import HealthCheck
+from failover.lab.providers.route53_checks import PROBED, HealthCheck
 
 CONNECT_S, ANSWER_S = 4.0, 2.0
+SEARCHED_BYTES = 5120
 
 
 class Checkers:
@@ -35,7 +42,7 @@ class Checkers:
     async def round(self) -> None:
         """Run each check once."""
         checks = list(self._fake.checks.values())
-        found = await asyncio.gather(*(passes(check) for check in checks))
+        found = await asyncio.gather(*(passes(check, self._fake.load_balancers) for check in checks))
         turned = [
             check.id
             for check, passed in zip(checks, found, strict=True)
@@ -54,16 +61,40 @@ class Checkers:
         return turns
 
 
-async def passes(check: HealthCheck) -> bool:
-    """Run one check: True if the endpoint passes. Never raises for an endpoint's failure."""
+async def passes(check: HealthCheck, load_balancers: Mapping[str, LoadBalancer] | None = None) -> bool:
+    """Run one check: True if the endpoint passes. A check that is not run gives its present state. Never raises for an
+    endpoint's failure.
+    """
+    address = probed_address(check, load_balancers or {})
+    if address is None:
+        return check.healthy
     config = dict(check.config)
-    name = config.get("FullyQualifiedDomainName", "")
-    address, port = config.get("IPAddress") or name, int(config["Port"])
+    port = int(config.get("Port", 443 if config["Type"].startswith("HTTPS") else 80))
     try:
         if config["Type"] == "TCP":
             return await _accepts_tcp(address, port)
-        return await _answers_http(check, address, port, name)
+        return await _answers_http(config, address, port)
     except (aiohttp.ClientError, OSError, TimeoutError, ValueError):
+        return False
+
+
+def probed_address(check: HealthCheck, load_balancers: Mapping[str, LoadBalancer]) -> str | None:
+    """The loopback address at which a check is run. None if it has none, is disabled, or asks no endpoint."""
+    config = dict(check.config)
+    if check.disabled or config.get("Type") not in PROBED:
+        return None
+    if "IPAddress" in config:
+        addresses: tuple[str, ...] = (config["IPAddress"],)
+    else:
+        balancer = listed_balancer(load_balancers, config.get("FullyQualifiedDomainName", ""))
+        addresses = balancer.values("A") if balancer else ()
+    return next((one for one in addresses if _is_loopback(one)), None)
+
+
+def _is_loopback(address: str) -> bool:
+    try:
+        return ip_address(address).is_loopback
+    except ValueError:
         return False
 
 
@@ -74,10 +105,10 @@ async def _accepts_tcp(address: str, port: int) -> bool:
     return True
 
 
-async def _answers_http(check: HealthCheck, address: str, port: int, name: str) -> bool:
-    config = dict(check.config)
+async def _answers_http(config: Mapping[str, Any], address: str, port: int) -> bool:
+    name, scheme = config.get("FullyQualifiedDomainName", ""), config["Type"].partition("_")[0].lower()
     host = f"[{address}]" if ":" in address else address
-    url = f"{config['Type'].lower()}://{host}:{port}{config.get('ResourcePath') or '/'}"
+    url = f"{scheme}://{host}:{port}/{config.get('ResourcePath', '').removeprefix('/')}"
     timeout = aiohttp.ClientTimeout(total=CONNECT_S + ANSWER_S, sock_connect=CONNECT_S, sock_read=ANSWER_S)
     connector = aiohttp.TCPConnector(ssl=False, force_close=True)
     async with (
@@ -86,4 +117,5 @@ async def _answers_http(check: HealthCheck, address: str, port: int, name: str) 
             url, headers={"Host": name or address}, server_hostname=name or None, allow_redirects=False
         ) as response,
     ):
-        return 200 <= response.status < 400
+        body = (await response.read())[:SEARCHED_BYTES] if "SearchString" in config else b""
+        return 200 <= response.status < 400 and config.get("SearchString", "").encode() in body

@@ -5,17 +5,21 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import count
 from pathlib import Path
+from typing import Any
 
 from aiohttp import web
 
+from failover.lab.providers.alias_targets import LoadBalancer, plain_host
+from failover.lab.providers.route53_answers import Answers
 from failover.lab.providers.route53_checks import HealthCheck
-from failover.lab.providers.route53_records import Batch, Invalid, RRSet, parse_batch, served, sort_key
+from failover.lab.providers.route53_records import Batch, Invalid, RRSet, parse_batch, sort_key
 from failover.lab.providers.shared import Bucket, Key, ZoneServers
 from failover.lab.providers.signatures import signature_problem
 from failover.lab.providers.standin import StandIn
-from failover.lab.providers.xml import element, error_body, parse
+from failover.lab.providers.xml import element, error_body, from_xml, parse, to_xml
 from failover.lab.refusals import FENCE_PREFIX, fence_text
 
 PAGE_MAX = 300
@@ -42,7 +46,13 @@ class Route53Fake(StandIn):
       batch surely passes.
     * `checks_rate`, `checks_burst`: health checks that may be created.
 
-    `protected`: (name, type) pairs with a record set protection. `private`: the zone answers inside its networks only.
+    These attributes can be set; the last two take effect with the next `publish()`:
+
+    * `protected`: (name, type) pairs with a record set protection.
+    * `private`: the zone has VPCs and no delegation set. Its name servers play the resolver of these networks.
+    * `accelerated_recovery`: the AcceleratedRecoveryStatus of a public zone.
+    * `load_balancers`: the targets of aliases and health checks, by host name. The name servers answer for them too.
+    * `asker_region`: the AWS region from which all queries come.
     """
 
     def __init__(
@@ -69,9 +79,13 @@ class Route53Fake(StandIn):
         self.settle_s, self.insync_s = settle_s, insync_s
         self.protected: set[Key] = set()
         self.private = False
+        self.accelerated_recovery = "DISABLED"
+        self.load_balancers: dict[str, LoadBalancer] = {}
+        self.asker_region = ""
         self._changed_records = Bucket(rate=changes_rate, burst=changes_burst)
         self._created_checks = Bucket(rate=checks_rate, burst=checks_burst)
         self.changes_made = 0
+        self._change_numbers = count(1)
         self._changes: dict[str, _Change] = {}
         self._busy_until = float("-inf")
         self.checks: dict[str, HealthCheck] = {}
@@ -111,10 +125,83 @@ class Route53Fake(StandIn):
             self.rrsets[one.key] = one
         self.publish()
 
+    def put(self, *rows: Mapping[str, Any]) -> None:
+        """Create or replace record sets in boto3's shape, as their owner would. Raises Invalid."""
+        self._apply_as_owner("UPSERT", rows)
+
+    def remove(self, *rows: Mapping[str, Any]) -> None:
+        """Delete record sets in boto3's shape, as their owner would. Raises Invalid."""
+        self._apply_as_owner("DELETE", rows)
+
+    def rows(self, *names: str) -> list[dict[str, Any]]:
+        """The record sets of these names, or of all, as boto3 lists them. The zone's own NS and SOA are left out."""
+        wanted = {name.rstrip(".") + "." for name in names}
+        return [
+            one.row()
+            for one in self._in_order()
+            if (not wanted or one.name in wanted) and (one.name != self.apex or one.kind not in ("NS", "SOA"))
+        ]
+
+    def put_check(self, row: Mapping[str, Any]) -> str:
+        """Create or replace a health check in boto3's shape. Returns its id, a new one if the row has none."""
+        number = row.get("Id") or self._free_check_id()
+        self.checks[number] = check = HealthCheck.of({"CallerReference": number, **row, "Id": number})
+        self._references.add(check.reference)
+        self.publish()
+        return check.id
+
+    def set_health(self, check: str, *, healthy: bool) -> None:
+        """Set the result of a health check's probes, or the state of its alarm or routing control."""
+        self.checks[check] = replace(self.checks[check], healthy=healthy)
+        self.publish()
+
+    def set_load_balancer(self, host: str, *addresses: str, healthy: bool = True) -> None:
+        """Enter a load balancer into the table, in the place of any other spelling of its name."""
+        others = {
+            name: one for name, one in self.load_balancers.items() if plain_host(name) != plain_host(host)
+        }
+        self.load_balancers = {**others, host: LoadBalancer(addresses=addresses, healthy=healthy)}
+        self.publish()
+
+    def shares(self, name: str, kind: str = "A") -> dict[str, float]:
+        """By set identifier, the share of the answers that the present records and their health give each member."""
+        return self._answers().shares((name.rstrip(".") + ".", kind))
+
     def publish(self) -> None:
-        """Send the present records to the name servers, with health checks applied."""
+        """Send the present records to the name servers, with routing and health checks applied."""
         if not self.faults.frozen:
-            self.name_servers.publish(served(self.rrsets.values(), self.checks, apex=self.apex))
+            answers = self._answers()
+            self.name_servers.publish(answers.served(), answers.targets())
+
+    def _answers(self) -> Answers:
+        return Answers(
+            self.rrsets.values(),
+            self.checks,
+            apex=self.apex,
+            hosted_zone=self.hosted_zone,
+            load_balancers=self.load_balancers,
+            asker_region=self.asker_region,
+        )
+
+    def _apply_as_owner(self, action: str, rows: Iterable[Mapping[str, Any]]) -> None:
+        self.rrsets = self._after(Batch(changes=tuple((action, RRSet.of(row)) for row in rows)))
+        self.publish()
+
+    def _after(self, batch: Batch) -> dict[tuple[str, str, str], RRSet]:
+        return batch.applied_to(
+            self.rrsets,
+            apex=self.apex,
+            hosted_zone=self.hosted_zone,
+            checks=self.checks,
+            protected=self.protected,
+        )
+
+    def _in_order(self) -> list[RRSet]:
+        return sorted(self.rrsets.values(), key=lambda one: sort_key(*one.key))
+
+    def _free_check_id(self) -> str:
+        numbers = (f"00000000-0000-4000-8000-{number:012d}" for number in count(len(self._references) + 1))
+        return next(number for number in numbers if number not in self.checks)
 
     # -- the API -------------------------------------------------------------------------------------------------------
 
@@ -186,16 +273,18 @@ class Route53Fake(StandIn):
             batch = parse_batch(body)
             if not self._changed_records.take(now, batch.size):
                 return _error(400, "Throttling", "Rate exceeded")
-            after = batch.applied_to(
-                self.rrsets, apex=self.apex, checks=self.checks, protected=self.protected
-            )
+            after = self._after(batch)
         except Invalid as error:
             self._report_refused_fence(error.code, batch)
             return _error(400, error.code, error.sentence)
+        number = f"C{next(self._change_numbers):08d}"
+        if self.faults.loses():
+            lost = _Change(id=number, submitted_at=now, insync_at=math.inf)
+            return _answer("ChangeResourceRecordSetsResponse", self._info(lost))
         self.rrsets = after
         self.changes_made += 1
         delay_s = math.inf if self.faults.strands() else self.insync_s
-        change = _Change(id=f"C{self.changes_made:08d}", submitted_at=now, insync_at=now + delay_s)
+        change = _Change(id=number, submitted_at=now, insync_at=now + delay_s)
         self._changes[change.id] = change
         self._busy_until = now + self.settle_s
         self.publish_after(delay_s)
@@ -232,7 +321,7 @@ class Route53Fake(StandIn):
         query = request.query
         limit = min(int(query.get("maxitems", PAGE_MAX)), PAGE_MAX)
         start = sort_key(query.get("name", "."), query.get("type", ""), query.get("identifier", ""))
-        listed = sorted(self.rrsets.values(), key=lambda one: sort_key(one.name, one.kind, one.identifier))
+        listed = self._in_order()
         if "name" in query:
             listed = [one for one in listed if sort_key(one.name, one.kind, one.identifier) >= start]
         page, rest = listed[:limit], listed[limit:]
@@ -250,7 +339,7 @@ class Route53Fake(StandIn):
         )
 
     def _listed(self, one: RRSet) -> str:
-        whole = one.xml()
+        whole = to_xml("ResourceRecordSet", one.row())
         if self.faults.untyped:
             return re.sub("<Type>.*?</Type>", "", whole)
         if self.faults.empty:
@@ -260,17 +349,20 @@ class Route53Fake(StandIn):
         return whole
 
     def _zone(self) -> web.Response:
-        servers = "".join(element("NameServer", name.rstrip(".")) for name in self.name_servers.names)
-        zone = (
-            f"<HostedZone>{element('Id', f'/hostedzone/{self.hosted_zone}')}{element('Name', self.apex)}"
-            f"{element('CallerReference', 'lab')}<Config>{element('PrivateZone', str(self.private).lower())}</Config>"
-            f"{element('ResourceRecordSetCount', len(self.rrsets))}</HostedZone>"
-        )
-        return _answer(
-            "GetHostedZoneResponse",
-            zone,
-            f"<DelegationSet><NameServers>{servers}</NameServers></DelegationSet>",
-        )
+        zone = {
+            "Id": f"/hostedzone/{self.hosted_zone}",
+            "Name": self.apex,
+            "CallerReference": "lab",
+            "Config": {"PrivateZone": self.private},
+            "ResourceRecordSetCount": len(self.rrsets),
+        }
+        if self.private:
+            reach = to_xml("VPCs", [{"VPCRegion": "eu-west-1", "VPCId": "vpc-0123456789abcdef0"}])
+        else:
+            zone["Features"] = {"AcceleratedRecoveryStatus": self.accelerated_recovery}
+            servers = "".join(element("NameServer", name.rstrip(".")) for name in self.name_servers.names)
+            reach = f"<DelegationSet><NameServers>{servers}</NameServers></DelegationSet>"
+        return _answer("GetHostedZoneResponse", to_xml("HostedZone", zone), reach)
 
     def _protections(self) -> web.Response:
         listed = "".join(
@@ -289,7 +381,7 @@ class Route53Fake(StandIn):
         page, rest = listed[:limit], listed[limit:]
         return _answer(
             "ListHealthChecksResponse",
-            f"<HealthChecks>{''.join(one.xml() for one in page)}</HealthChecks>",
+            f"<HealthChecks>{''.join(_check_xml(one) for one in page)}</HealthChecks>",
             element("Marker", query.get("marker", "")),
             element("IsTruncated", "true" if rest else "false"),
             element("NextMarker", rest[0].id) if rest else "",
@@ -305,22 +397,7 @@ class Route53Fake(StandIn):
         if method == "GET" and not rest:
             return self._list_checks(query)
         if method == "POST" and not rest:
-            if not self._created_checks.take(self._mono()):
-                return _error(400, "Throttling", "Rate exceeded")
-            asked = HealthCheck.created(parse(body), number=len(self._references) + 1)
-            if not 1 <= len(asked.reference) <= REFERENCE_MAX:
-                return _error(400, "InvalidInput", f"CallerReference has length at most {REFERENCE_MAX}")
-            known = next((one for one in self.checks.values() if one.reference == asked.reference), None)
-            if asked.reference in self._references and (known is None or known.config != asked.config):
-                return _error(
-                    409, "HealthCheckAlreadyExists", "A health check with this caller reference exists"
-                )
-            check = known or asked
-            self.checks[check.id] = check
-            self._references.add(check.reference)
-            answer = _answer("CreateHealthCheckResponse", check.xml(), status=201)
-            answer.headers["Location"] = f"{self.endpoint}/2013-04-01/healthcheck/{check.id}"
-            return answer
+            return self._create_check(from_xml(parse(body)) or {})
         found = self.checks.get(rest[0]) if rest else None
         if found is None:
             return _error(404, "NoSuchHealthCheck", "No health check exists with the specified ID")
@@ -329,13 +406,37 @@ class Route53Fake(StandIn):
             self.publish()
             return _answer("DeleteHealthCheckResponse")
         if method == "POST":
-            updated = found.updated(parse(body))
+            updated = found.updated(from_xml(parse(body)) or {})
             if updated is None:
                 return _error(409, "HealthCheckVersionMismatch", "The version is not the current one")
+            if (problem := updated.problem(self.checks)) is not None:
+                return _error(400, "InvalidInput", problem)
             self.checks[found.id] = found = updated
             self.publish()
-            return _answer("UpdateHealthCheckResponse", found.xml())
-        return _answer("GetHealthCheckResponse", found.xml())
+            return _answer("UpdateHealthCheckResponse", _check_xml(found))
+        return _answer("GetHealthCheckResponse", _check_xml(found))
+
+    def _create_check(self, request: Mapping[str, Any]) -> web.Response:
+        if not self._created_checks.take(self._mono()):
+            return _error(400, "Throttling", "Rate exceeded")
+        asked = HealthCheck.of({**request, "Id": self._free_check_id()})
+        if not 1 <= len(asked.reference) <= REFERENCE_MAX:
+            return _error(400, "InvalidInput", f"CallerReference has length at most {REFERENCE_MAX}")
+        if (problem := asked.problem(self.checks)) is not None:
+            return _error(400, "InvalidInput", problem)
+        known = next((one for one in self.checks.values() if one.reference == asked.reference), None)
+        if asked.reference in self._references and (known is None or known.settings != asked.settings):
+            return _error(409, "HealthCheckAlreadyExists", "A health check with this caller reference exists")
+        check = known or asked
+        self.checks[check.id] = check
+        self._references.add(check.reference)
+        answer = _answer("CreateHealthCheckResponse", _check_xml(check), status=201)
+        answer.headers["Location"] = f"{self.endpoint}/2013-04-01/healthcheck/{check.id}"
+        return answer
+
+
+def _check_xml(check: HealthCheck) -> str:
+    return to_xml("HealthCheck", check.row())
 
 
 def _answer(name: str, *parts: str, status: int = 200) -> web.Response:

@@ -1,20 +1,37 @@
 """Health checks of the Route 53 stand-in as data. `checkers` runs them; `Inverted` and `Disabled` work as documented."""
 
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
-from xml.etree import ElementTree
+from typing import Any
 
-from failover.lab.providers.xml import element
+PROBED = frozenset({"HTTP", "HTTPS", "HTTP_STR_MATCH", "HTTPS_STR_MATCH", "TCP"})
+"""The types of checks that ask an endpoint."""
+
+REQUIRED = {
+    "HTTP": (),
+    "HTTPS": (),
+    "HTTP_STR_MATCH": ("SearchString",),
+    "HTTPS_STR_MATCH": ("SearchString",),
+    "TCP": ("Port",),
+    "CALCULATED": (),
+    "CLOUDWATCH_METRIC": ("AlarmIdentifier",),
+    "RECOVERY_CONTROL": ("RoutingControlArn",),
+}
+"""The fields that each type of check needs."""
+
+_HOST = frozenset({"IPAddress", "FullyQualifiedDomainName"})
+_SWITCHES = ("Inverted", "Disabled")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HealthCheck:
-    """One health check. `healthy`: the result of its probes. `config`: its configuration without `Inverted` and
-    `Disabled`.
+    """One health check. `healthy`: the result of its probes, or the state of its alarm or routing control. `config`: its
+    configuration without `Inverted` and `Disabled`.
     """
 
     id: str
     reference: str
-    config: tuple[tuple[str, str], ...]
+    config: tuple[tuple[str, Any], ...]
     version: int = 1
     inverted: bool = False
     disabled: bool = False
@@ -25,39 +42,70 @@ class HealthCheck:
         """True if records with this check are served. A disabled check counts as healthy before it is inverted."""
         return (self.healthy or self.disabled) is not self.inverted
 
+    @property
+    def settings(self) -> dict[str, Any]:
+        """Its whole HealthCheckConfig."""
+        return {**dict(self.config), "Inverted": self.inverted, "Disabled": self.disabled}
+
     @classmethod
-    def created(cls, document: ElementTree.Element, *, number: int) -> "HealthCheck":
-        """Create a check from a CreateHealthCheckRequest."""
-        found = document.find("HealthCheckConfig")
-        fields = {node.tag: node.text or "" for node in found} if found is not None else {}
+    def of(cls, row: Mapping[str, Any]) -> "HealthCheck":
+        """The check of a dictionary in boto3's shape."""
+        settings = row.get("HealthCheckConfig") or {}
         return cls(
-            id=f"00000000-0000-4000-8000-{number:012d}",
-            reference=document.findtext("CallerReference", ""),
-            config=tuple(sorted((k, v) for k, v in fields.items() if k not in ("Inverted", "Disabled"))),
-            inverted=fields.get("Inverted") == "true",
-            disabled=fields.get("Disabled") == "true",
+            id=row["Id"],
+            reference=row.get("CallerReference", ""),
+            config=tuple(sorted((key, value) for key, value in settings.items() if key not in _SWITCHES)),
+            version=row.get("HealthCheckVersion", 1),
+            inverted=settings.get("Inverted", False),
+            disabled=settings.get("Disabled", False),
         )
 
-    def updated(self, document: ElementTree.Element) -> "HealthCheck | None":
+    def row(self) -> dict[str, Any]:
+        """The check in boto3's shape."""
+        return {
+            "Id": self.id,
+            "CallerReference": self.reference,
+            "HealthCheckConfig": self.settings,
+            "HealthCheckVersion": self.version,
+        }
+
+    def updated(self, request: Mapping[str, Any]) -> "HealthCheck | None":
         """The check after an UpdateHealthCheckRequest. None if the request names another version."""
-        version = document.findtext("HealthCheckVersion")
-        if version is not None and int(version) != self.version:
+        if request.get("HealthCheckVersion", self.version) != self.version:
             return None
-        inverted, disabled = document.findtext("Inverted"), document.findtext("Disabled")
-        return replace(
-            self,
-            version=self.version + 1,
-            inverted=self.inverted if inverted is None else inverted == "true",
-            disabled=self.disabled if disabled is None else disabled == "true",
-        )
+        dropped = {"HealthCheckVersion", "ResetElements", *request.get("ResetElements", ())}
+        settings = {key: value for key, value in {**self.settings, **request}.items() if key not in dropped}
+        after = HealthCheck.of({**self.row(), "HealthCheckConfig": settings})
+        return replace(after, version=self.version + 1, healthy=self.healthy)
 
-    def xml(self) -> str:
-        """The check as XML."""
-        config = "".join(element(key, value) for key, value in self.config)
-        config += element("Inverted", str(self.inverted).lower()) + element(
-            "Disabled", str(self.disabled).lower()
-        )
-        return (
-            f"<HealthCheck>{element('Id', self.id)}{element('CallerReference', self.reference)}"
-            f"<HealthCheckConfig>{config}</HealthCheckConfig>{element('HealthCheckVersion', self.version)}</HealthCheck>"
-        )
+    def problem(self, others: Mapping[str, "HealthCheck"]) -> str | None:
+        """The reason why Route 53 refuses this configuration, or None."""
+        settings = self.settings
+        kind = settings.get("Type", "")
+        if kind not in REQUIRED:
+            return f"There is no health check of type {kind!r}"
+        if missing := [name for name in REQUIRED[kind] if name not in settings]:
+            return f"A health check of type {kind} needs {missing[0]}"
+        if kind in PROBED and not _HOST & settings.keys():
+            return f"A health check of type {kind} needs IPAddress or FullyQualifiedDomainName"
+        if kind not in PROBED and {*_HOST, "Port"} & settings.keys():
+            return f"A health check of type {kind} has no endpoint"
+        for child in _children(self):
+            if child not in others or others[child].settings.get("Type") == "CALCULATED":
+                return f"The child health check {child} does not exist, or is a calculated one"
+        return None
+
+
+def check_passes(number: str, checks: Mapping[str, HealthCheck]) -> bool:
+    """True if records with the check of this id are served. A record without a check, or with a deleted one, is."""
+    check = checks.get(number)
+    if check is None:
+        return True
+    if check.settings.get("Type") != "CALCULATED":
+        return check.passes
+    passing = sum(child in checks and checks[child].passes for child in _children(check))
+    return replace(check, healthy=passing >= int(check.settings.get("HealthThreshold", 0))).passes
+
+
+def _children(check: HealthCheck) -> Collection[str]:
+    return tuple(check.settings.get("ChildHealthChecks", ()))

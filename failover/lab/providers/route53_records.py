@@ -2,8 +2,9 @@
 reason.
 """
 
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
 from xml.etree import ElementTree
 
 import dns.exception
@@ -12,8 +13,8 @@ import dns.rdataclass
 import dns.rdatatype
 
 from failover.lab.providers.route53_checks import HealthCheck
-from failover.lab.providers.shared import Key, ServedRecords
-from failover.lab.providers.xml import element, parse
+from failover.lab.providers.shared import Key
+from failover.lab.providers.xml import from_xml, parse
 
 ELEMENTS_MAX = 1_000
 CHARACTERS_MAX = 32_000
@@ -29,6 +30,19 @@ KINDS = frozenset(
 ESCAPED_STAR = r"\052"
 """How Route 53 lists the asterisk of a wildcard name. It takes both spellings."""
 
+ROUTINGS = {
+    "Weight": "weighted",
+    "Region": "latency",
+    "Failover": "failover",
+    "GeoLocation": "geolocation",
+    "GeoProximityLocation": "geoproximity",
+    "CidrRoutingConfig": "cidr",
+    "MultiValueAnswer": "multivalue",
+}
+"""The kinds of routing, by the field that a record set has for each."""
+
+LOCATIONS = ("GeoLocation", "GeoProximityLocation", "CidrRoutingConfig")
+
 
 class Invalid(Exception):
     """The request is refused. Nothing was changed."""
@@ -40,9 +54,11 @@ class Invalid(Exception):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RRSet:
-    """One resource record set. `weight` is None for one without weights.
+    """One resource record set. It has at most one of `weight`, `region`, `failover`, `location` and `multivalue`.
 
-    `alias`: the target of an alias, which has no TTL and no values. `instance`: id of the traffic policy instance that made it.
+    * `alias`: the target of an alias, which has no TTL and no values. `alias_zone`, `evaluates_target`: its other fields.
+    * `location`: one field of LOCATIONS with its value, in boto3's shape.
+    * `instance`: id of the traffic policy instance that made it.
     """
 
     name: str
@@ -51,66 +67,112 @@ class RRSet:
     values: tuple[str, ...]
     identifier: str = ""
     weight: int | None = None
+    region: str = ""
+    failover: str = ""
+    location: Mapping[str, Mapping[str, Any]] = field(default_factory=dict, hash=False)
+    multivalue: bool = False
     check: str = ""
     alias: str = ""
+    alias_zone: str = "Z0ALIAS"
+    evaluates_target: bool = False
     instance: str = ""
 
     @property
     def key(self) -> tuple[str, str, str]:
         return (self.name, self.kind, self.identifier)
 
-    def same(self, other: "RRSet") -> bool:
-        """True if all fields are equal that a deletion must state. The order of values does not matter."""
-        return (
-            self.key == other.key
-            and self.ttl == other.ttl
-            and sorted(self.values) == sorted(other.values)
-            and (self.weight, self.check, self.alias) == (other.weight, other.check, other.alias)
+    @property
+    def routing(self) -> str:
+        """A value of ROUTINGS, or `simple`."""
+        return next((ROUTINGS[name] for name in self._routing_fields()), "simple")
+
+    @property
+    def place(self) -> Mapping[str, Any]:
+        """The value of its `location`; empty without one."""
+        return next(iter(self.location.values()), {})
+
+    @classmethod
+    def of(cls, row: Mapping[str, Any]) -> "RRSet":
+        """The record set of a dictionary in boto3's shape. Raises Invalid for fields that do not go together."""
+        given = {"AliasTarget", "TTL", "ResourceRecords"} & row.keys()
+        if given not in ({"AliasTarget"}, {"TTL", "ResourceRecords"}):
+            raise Invalid(
+                "Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords]]",
+                "InvalidInput",
+            )
+        one = cls(
+            name=_absolute(row["Name"]),
+            kind=row["Type"],
+            ttl=row.get("TTL", 0),
+            values=tuple(item["Value"] for item in row.get("ResourceRecords", ())),
+            identifier=row.get("SetIdentifier", ""),
+            weight=row.get("Weight"),
+            region=row.get("Region", ""),
+            failover=row.get("Failover", ""),
+            location={name: dict(row[name]) for name in LOCATIONS if name in row},
+            multivalue=row.get("MultiValueAnswer", False),
+            check=row.get("HealthCheckId", ""),
+            instance=row.get("TrafficPolicyInstanceId", ""),
+        )
+        if len(one._routing_fields()) > 1:
+            raise Invalid(f"Invalid request: Expected exactly one of [{', '.join(ROUTINGS)}]", "InvalidInput")
+        if (target := row.get("AliasTarget")) is None:
+            return one
+        return replace(
+            one,
+            alias=_absolute(target["DNSName"]),
+            alias_zone=target["HostedZoneId"],
+            evaluates_target=target["EvaluateTargetHealth"],
         )
 
-    def xml(self) -> str:
-        """The record set as XML, for a list."""
-        inner = element("Name", self.name.replace("*", ESCAPED_STAR)) + element("Type", self.kind)
-        if self.weight is not None:
-            inner += element("SetIdentifier", self.identifier) + element("Weight", self.weight)
+    def row(self) -> dict[str, Any]:
+        """The record set in boto3's shape, as Route 53 lists it."""
+        content: dict[str, Any] = {
+            "TTL": self.ttl,
+            "ResourceRecords": [{"Value": one} for one in self.values],
+        }
         if self.alias:
-            inner += element(
-                "AliasTarget", HostedZoneId="Z0ALIAS", DNSName=self.alias, EvaluateTargetHealth="false"
-            )
-        else:
-            values = "".join(element("ResourceRecord", Value=value) for value in self.values)
-            inner += element("TTL", self.ttl) + f"<ResourceRecords>{values}</ResourceRecords>"
-        if self.check:
-            inner += element("HealthCheckId", self.check)
-        if self.instance:
-            inner += element("TrafficPolicyInstanceId", self.instance)
-        return f"<ResourceRecordSet>{inner}</ResourceRecordSet>"
+            target = {
+                "HostedZoneId": self.alias_zone,
+                "DNSName": _absolute(self.alias).replace("*", ESCAPED_STAR),
+                "EvaluateTargetHealth": self.evaluates_target,
+            }
+            content = {"AliasTarget": target}
+        optional = {
+            "SetIdentifier": self.identifier,
+            "HealthCheckId": self.check,
+            "TrafficPolicyInstanceId": self.instance,
+        }
+        return {
+            "Name": self.name.replace("*", ESCAPED_STAR),
+            "Type": self.kind,
+            **self._routing_fields(),
+            **content,
+            **{name: value for name, value in optional.items() if value},
+        }
+
+    def same(self, other: "RRSet") -> bool:
+        """True if all fields are equal, as a deletion needs. The order of values does not matter."""
+        mine, theirs = (replace(one, values=tuple(sorted(one.values))).row() for one in (self, other))
+        return mine == theirs
+
+    def _routing_fields(self) -> dict[str, Any]:
+        named = {"Region": self.region, "Failover": self.failover, "MultiValueAnswer": self.multivalue}
+        return {
+            **({} if self.weight is None else {"Weight": self.weight}),
+            **{name: value for name, value in named.items() if value},
+            **{name: dict(value) for name, value in self.location.items()},
+        }
+
+
+def _absolute(name: str) -> str:
+    return name.lower().replace(ESCAPED_STAR, "*").rstrip(".") + "."
 
 
 def sort_key(name: str, kind: str, identifier: str) -> tuple[tuple[str, ...], str, str]:
     """Route 53's sort order: by labels from the right, then type, then identifier."""
     labels = tuple(reversed(name.lower().rstrip(".").split(".")))
     return labels, kind, identifier
-
-
-def _rrset(node: ElementTree.Element) -> RRSet:
-    ttl = node.findtext("TTL")
-    if ttl is None or node.find("AliasTarget") is not None:
-        raise Invalid(
-            "Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords]]",
-            "InvalidInput",
-        )
-    weight = node.findtext("Weight")
-    name = node.findtext("Name", "").lower().replace(ESCAPED_STAR, "*")
-    return RRSet(
-        name=name if name.endswith(".") else name + ".",
-        kind=node.findtext("Type", ""),
-        ttl=int(ttl),
-        values=tuple(item.findtext("Value", "") for item in node.iter("ResourceRecord")),
-        identifier=node.findtext("SetIdentifier", ""),
-        weight=None if weight is None else int(weight),
-        check=node.findtext("HealthCheckId", ""),
-    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,6 +191,7 @@ class Batch:
         rrsets: Mapping[tuple[str, str, str], RRSet],
         *,
         apex: str,
+        hosted_zone: str,
         checks: Mapping[str, HealthCheck],
         protected: Collection[Key] = (),
     ) -> dict[tuple[str, str, str], RRSet]:
@@ -167,6 +230,11 @@ class Batch:
             else:
                 after[one.key] = one
         wrong += _group_problems(after, {one.name for _, one in self.changes})
+        for action, one in self.changes:
+            if action != "DELETE" and one.alias and (reason := _target_problem(one, after, hosted_zone)):
+                wrong.append(
+                    f"Tried to create an alias that targets {one.alias}, type {one.kind} in zone {one.alias_zone}, but {reason}"
+                )
         if wrong:
             raise Invalid("[" + ", ".join(wrong) + "]")
         return after
@@ -177,11 +245,11 @@ def parse_batch(body: bytes) -> Batch:
     try:
         document = parse(body)
         changes = tuple(
-            (node.findtext("Action", ""), _rrset(found))
+            (node.findtext("Action", ""), RRSet.of(from_xml(found)))
             for node in document.iter("Change")
             if (found := node.find("ResourceRecordSet")) is not None
         )
-    except (ElementTree.ParseError, ValueError) as error:
+    except (ElementTree.ParseError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise Invalid(f"Invalid XML ; {error}", "InvalidInput") from None
     if not changes or any(action not in ("CREATE", "DELETE", "UPSERT") for action, _ in changes):
         raise Invalid("The request must contain changes", "InvalidInput")
@@ -202,18 +270,13 @@ def _problems(one: RRSet, *, apex: str) -> list[str]:
         found.append(f"RRSet with DNS name {one.name} is not permitted in zone {apex}")
     if one.kind not in KINDS:
         return [*found, f"Unknown type {one.kind}"]
-    if not one.values or len(one.values) > 400 or len(set(one.values)) != len(one.values):
+    if not (one.values or one.alias) or len(one.values) > 400 or len(set(one.values)) != len(one.values):
         found.append("Duplicate Resource Record, or not between 1 and 400 of them")
     if not 0 <= one.ttl <= TTL_MAX:
         found.append("Invalid TTL")
     if one.kind == "CNAME" and (len(one.values) > 1 or one.name == apex):
         found.append("A CNAME has one value and never stands at the apex of a zone")
-    if (one.weight is None) is bool(one.identifier):
-        found.append("SetIdentifier and a routing policy go together")
-    if len(one.identifier) > IDENTIFIER_MAX:
-        found.append(f"SetIdentifier has more than {IDENTIFIER_MAX} characters")
-    if one.weight is not None and not 0 <= one.weight <= 255:
-        found.append("Weight is not between 0 and 255")
+    found += _routing_problems(one)
     for value in one.values:
         try:
             dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.from_text(one.kind), value)
@@ -222,8 +285,40 @@ def _problems(one: RRSet, *, apex: str) -> list[str]:
     return found
 
 
+def _routing_problems(one: RRSet) -> list[str]:
+    rules = (
+        ((one.routing == "simple") is bool(one.identifier), "SetIdentifier and a routing policy go together"),
+        (len(one.identifier) > IDENTIFIER_MAX, f"SetIdentifier has more than {IDENTIFIER_MAX} characters"),
+        (not 0 <= (one.weight or 0) <= 255, "Weight is not between 0 and 255"),
+        (one.failover not in ("", "PRIMARY", "SECONDARY"), "Failover is PRIMARY or SECONDARY"),
+        (
+            one.kind in ("NS", "SOA") and bool(one.alias or one.identifier),
+            f"A record set of type {one.kind} is no alias and has no routing policy",
+        ),
+        (
+            one.multivalue and (one.kind == "CNAME" or len(one.values) != 1),
+            "A multivalue answer has one value, and is neither an alias nor a CNAME",
+        ),
+    )
+    return [sentence for broken, sentence in rules if broken]
+
+
+def _target_problem(one: RRSet, after: Mapping[tuple[str, str, str], RRSet], hosted_zone: str) -> str | None:
+    """The reason why an alias cannot have its target. Every target in another zone is taken to exist."""
+    if one.alias_zone != hosted_zone:
+        return None if one.kind in ("A", "AAAA", "HTTPS") else "that target was not found"
+    of_its_type = [other for other in after.values() if other.kind == one.kind]
+    if not any(other.name == one.alias for other in of_its_type):
+        return "that target was not found"
+    links = [other for other in of_its_type if other.alias and other.alias_zone == hosted_zone]
+    reached = {one.alias}
+    while further := {other.alias for other in links if other.name in reached} - reached:
+        reached |= further
+    return "that would create a loop" if one.name in reached else None
+
+
 def _group_problems(after: Mapping[tuple[str, str, str], RRSet], names: set[str]) -> list[str]:
-    """Problems among the record sets of one name: mixed routing, unequal TTLs, a CNAME beside other types."""
+    """Problems among the record sets of one name: a CNAME beside other types, and members that do not go together."""
     found = []
     by_name: dict[str, dict[str, list[RRSet]]] = {}
     for one in after.values():
@@ -235,32 +330,25 @@ def _group_problems(after: Mapping[tuple[str, str, str], RRSet], names: set[str]
                 f"RRSet of type CNAME with DNS name {name} is not permitted as it conflicts with other records with the same DNS name"
             )
         for kind, group in kinds.items():
-            if len({one.weight is None for one in group}) > 1:
-                found.append(
-                    f"RRSet with DNS name {name}, type {kind} cannot be created as a simple and a weighted record set together"
-                )
-            if len({one.ttl for one in group}) > 1:
-                found.append(f"Weighted record sets of {name} {kind} must have one TTL")
-            if len(group) > GROUP_MAX:
-                found.append(f"More than {GROUP_MAX} weighted record sets of {name} {kind}")
+            found += [f"RRSet with DNS name {name}, type {kind} {text}" for text in _member_problems(group)]
     return found
 
 
-def served(
-    rrsets: Iterable[RRSet], checks: Mapping[str, HealthCheck], *, apex: str
-) -> dict[Key, ServedRecords]:
-    """The records that the name servers serve. If every check of a group fails, the whole group is served, as Route 53
-    does.
-    """
-    groups: dict[Key, list[RRSet]] = {}
-    for one in rrsets:
-        if not one.alias and (one.name != apex or one.kind not in ("NS", "SOA")):
-            groups.setdefault((one.name, one.kind), []).append(one)
-    found: dict[Key, ServedRecords] = {}
-    for key, group in groups.items():
-        passing = [one for one in group if one.check not in checks or checks[one.check].passes]
-        weighty = [one for one in passing if one.weight is None or one.weight > 0]
-        chosen = weighty or passing or group
-        choices = tuple((one.weight if one.weight is not None else 1, one.values) for one in chosen)
-        found[key] = ServedRecords(ttl=group[0].ttl, choices=choices)
+def _member_problems(group: Sequence[RRSet]) -> list[str]:
+    """Problems among the record sets of one name and type."""
+    routing, *others = sorted({one.routing for one in group})
+    if others:
+        return [f"cannot be created as a {routing} and a {others[0]} record set together"]
+    found = []
+    if routing == "weighted" and len({one.ttl for one in group if not one.alias}) > 1:
+        found.append("must have one TTL for all weighted record sets")
+    if len(group) > GROUP_MAX:
+        found.append(f"has more than {GROUP_MAX} {routing} record sets")
+    if routing in ("latency", "failover", "geolocation", "cidr"):
+        places = [one.region or one.failover or str(sorted(one.place.items())) for one in group]
+        found += [
+            f"cannot be created as a {routing} record set for {place} exists already"
+            for place in sorted(set(places))
+            if places.count(place) > 1
+        ]
     return found

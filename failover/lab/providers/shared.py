@@ -33,6 +33,7 @@ class ProviderFaults:
     * `busy`: so many changes are refused because another one is in progress.
     * `lose_answers`: so many changes are applied but not answered.
     * `drop_changes`: so many changes are neither applied nor answered.
+    * `lose_changes`: so many changes are answered with an id, but never applied; the id is unknown afterwards.
     * `frozen`: accepted changes never reach the name servers.
     * `strand`: so many accepted changes reach the name servers only with a later change.
     """
@@ -50,6 +51,7 @@ class ProviderFaults:
     busy: int = 0
     lose_answers: int = 0
     drop_changes: int = 0
+    lose_changes: int = 0
     frozen: bool = False
     strand: int = 0
 
@@ -58,6 +60,12 @@ class ProviderFaults:
         stranded = self.strand > 0
         self.strand -= stranded
         return stranded
+
+    def loses(self) -> bool:
+        """True if the fault `lose_changes` applies to the present change, which then counts."""
+        lost = self.lose_changes > 0
+        self.lose_changes -= lost
+        return lost
 
 
 class Bucket:
@@ -85,7 +93,7 @@ class ServedRecords:
     """
 
     ttl: int
-    choices: tuple[tuple[int, tuple[str, ...]], ...]
+    choices: tuple[tuple[float, tuple[str, ...]], ...]
 
 
 class ZoneServers:
@@ -122,16 +130,37 @@ class ZoneServers:
         for server in self.servers:
             await server.stop()
 
-    def publish(self, served: Mapping[Key, ServedRecords]) -> None:
-        """Serve these records from now on, after the delay of the servers."""
+    def publish(
+        self, served: Mapping[Key, ServedRecords], targets: Mapping[Key, ServedRecords] | None = None
+    ) -> None:
+        """Serve these records from now on, after the delay of the servers.
+
+        `targets`: records of hosts that the zone does not hold. The servers answer for them at once, as a resolver would.
+        """
         self._serial += 1
         content = _content(self._base, served, self._serial)
-        loop = asyncio.get_running_loop()
+        hosts = _host_zones(targets or {}, beside=content)
         for server in self.servers:
+            for host in hosts:
+                server.take(host)
             if self.lag_s > 0:
-                loop.call_later(self.lag_s, server.take, content)
+                asyncio.get_running_loop().call_later(self.lag_s, server.take, content)
             else:
                 server.take(content)
+
+
+def _host_zones(targets: Mapping[Key, ServedRecords], *, beside: Content) -> list[Content]:
+    """A zone for each host, except for a name that exists in the zone `beside`."""
+    by_host: dict[str, dict[Key, ServedRecords]] = {}
+    for key, records in targets.items():
+        if _owner(key[0]) not in beside.names:
+            by_host.setdefault(key[0], {})[key] = records
+    return [_content(_empty_zone(host), records, 1) for host, records in by_host.items()]
+
+
+@lru_cache(maxsize=1024)
+def _empty_zone(host: str) -> Content:
+    return empty_zone(host)
 
 
 @lru_cache(maxsize=8192)
@@ -141,7 +170,8 @@ def _owner(name: str) -> dns.name.Name:
 
 @lru_cache(maxsize=8192)
 def _rdata(kind: dns.rdatatype.RdataType, value: str) -> dns.rdata.Rdata:
-    return dns.rdata.from_text(dns.rdataclass.IN, kind, value)
+    """A record. A name in its value is absolute, also without the last dot."""
+    return dns.rdata.from_text(dns.rdataclass.IN, kind, value, dns.name.root, relativize=False)
 
 
 def _content(base: Content, served: Mapping[Key, ServedRecords], serial: int) -> Content:

@@ -1,7 +1,26 @@
 """The XML that the Route 53 stand-in reads and writes."""
 
+from collections.abc import Mapping
+from typing import Any
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape
+
+_NUMBERS = frozenset(
+    {
+        *("TTL", "Weight", "Bias", "Port", "RequestInterval", "FailureThreshold", "HealthThreshold"),
+        "HealthCheckVersion",
+    }
+)
+_TRUTHS = frozenset(
+    {"EvaluateTargetHealth", "MultiValueAnswer", "Inverted", "Disabled", "EnableSNI", "MeasureLatency"}
+)
+_ITEM_OF_LIST = {
+    "ResourceRecords": "ResourceRecord",
+    "ChildHealthChecks": "ChildHealthCheck",
+    "Regions": "Region",
+    "ResetElements": "ResettableElementName",
+    "VPCs": "VPC",
+}
 
 
 def parse(body: bytes) -> ElementTree.Element:
@@ -16,6 +35,25 @@ def element(name: str, text: object = None, **children: object) -> str:
     """Write an element with a text, or with children in the given order."""
     inner = "".join(element(key, value) for key, value in children.items())
     return f"<{name}>{inner or escape(str('' if text is None else text))}</{name}>"
+
+
+def from_xml(node: ElementTree.Element) -> Any:
+    """The value of an element in boto3's shape. Raises ValueError for a number that is none."""
+    if node.tag in _ITEM_OF_LIST:
+        return [from_xml(child) for child in node]
+    if len(node):
+        return {child.tag: from_xml(child) for child in node}
+    text = node.text or ""
+    return int(text) if node.tag in _NUMBERS else text == "true" if node.tag in _TRUTHS else text
+
+
+def to_xml(name: str, value: Any) -> str:
+    """Write a value in boto3's shape as an element."""
+    if isinstance(value, Mapping):
+        return f"<{name}>{''.join(to_xml(key, item) for key, item in value.items())}</{name}>"
+    if name in _ITEM_OF_LIST:
+        return f"<{name}>{''.join(to_xml(_ITEM_OF_LIST[name], item) for item in value)}</{name}>"
+    return element(name, str(value).lower() if isinstance(value, bool) else value)
 
 
 def error_body(code: str, sentence: str) -> str:

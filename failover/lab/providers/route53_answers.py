@@ -1,0 +1,112 @@
+"""How the Route 53 stand-in chooses the records of an answer.
+
+The source is "How Amazon Route 53 chooses records when health checking is configured" in the Developer Guide.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import takewhile
+
+from failover.lab.providers.alias_targets import DUALSTACK, LoadBalancer, balancer_of, plain_host
+from failover.lab.providers.route53_checks import HealthCheck, check_passes
+from failover.lab.providers.route53_records import RRSet
+from failover.lab.providers.shared import Key, ServedRecords
+
+ALIAS_TTL = 60
+MULTIVALUE_MAX = 8
+
+
+class Answers:
+    """The answers of one hosted zone to one asker.
+
+    `asker_region`: the asker's AWS region, for latency and geoproximity members. Its country and network are unknown, so
+    geolocation and CIDR routing give it the default member, or nothing.
+    """
+
+    def __init__(
+        self,
+        rrsets: Iterable[RRSet],
+        checks: Mapping[str, HealthCheck],
+        *,
+        apex: str,
+        hosted_zone: str,
+        load_balancers: Mapping[str, LoadBalancer],
+        asker_region: str = "",
+    ) -> None:
+        self._checks, self._hosted_zone = checks, hosted_zone
+        self._load_balancers, self._asker_region = load_balancers, asker_region
+        self._groups: dict[Key, list[RRSet]] = {}
+        for one in rrsets:
+            if one.name != apex or one.kind not in ("NS", "SOA"):
+                self._groups.setdefault((one.name, one.kind), []).append(one)
+
+    def served(self) -> dict[Key, ServedRecords]:
+        """The records of the zone, as its name servers serve them."""
+        return {key: found for key in self._groups if (found := self._answer(key)) is not None}
+
+    def targets(self) -> dict[Key, ServedRecords]:
+        """The addresses of the table's load balancers and of all other alias targets outside the zone."""
+        aliases = (one for group in self._groups.values() for one in group if one.alias)
+        hosts = {*self._load_balancers, *(one.alias for one in aliases if not self._stays_in_zone(one))}
+        return {
+            (f"{prefix}{plain_host(host)}.", kind): ServedRecords(ttl=ALIAS_TTL, choices=((1, values),))
+            for host in hosts
+            for prefix in ("", DUALSTACK)
+            for kind in ("A", "AAAA")
+            if (values := balancer_of(self._load_balancers, host).values(kind))
+        }
+
+    def shares(self, key: Key) -> dict[str, float]:
+        """The share of the answers that each answered member of a name and type gets, by set identifier."""
+        return {one.identifier: share for share, one in self._chosen(self._groups.get(key, []))}
+
+    def _answer(self, key: Key) -> ServedRecords | None:
+        chosen = self._chosen(self._groups.get(key, []))
+        parts = [(share, found) for share, one in chosen if (found := self._records_of(one)) is not None]
+        if not parts:
+            return None
+        choices = tuple((share * part, values) for share, found in parts for part, values in found.choices)
+        if chosen[0][1].routing == "multivalue":
+            choices = ((1, tuple(value for _, values in choices for value in values)[:MULTIVALUE_MAX]),)
+        return ServedRecords(ttl=min(found.ttl for _, found in parts), choices=choices)
+
+    def _records_of(self, one: RRSet) -> ServedRecords | None:
+        if not one.alias:
+            return ServedRecords(ttl=one.ttl, choices=((1, one.values),))
+        if self._stays_in_zone(one):
+            return self._answer((one.alias, one.kind))
+        values = balancer_of(self._load_balancers, one.alias).values(one.kind)
+        return ServedRecords(ttl=ALIAS_TTL, choices=((1, values),)) if values else None
+
+    def _chosen(self, group: Sequence[RRSet]) -> list[tuple[float, RRSet]]:
+        """(share, member) of the members that are answered. If all are unhealthy, all count as healthy."""
+        if not group:
+            return []
+        healthy = [one for one in group if self._is_healthy(one)] or list(group)
+        match group[0].routing:
+            case "weighted" if total := sum(one.weight or 0 for one in healthy):
+                return [(one.weight / total, one) for one in healthy if one.weight]
+            case "failover":
+                healthy = [min(healthy, key=lambda one: one.failover != "PRIMARY")]
+            case "latency" | "geoproximity":
+                healthy = [min(healthy, key=self._distance)]
+            case "geolocation" | "cidr":
+                healthy = [one for one in group if "*" in one.place.values()]
+        return [(1 / len(healthy), one) for one in healthy]
+
+    def _distance(self, one: RRSet) -> tuple[int, str, str]:
+        """Orders members by region: the more of its name a region shares with the asker's, the nearer it is."""
+        region = one.region or str(one.place.get("AWSRegion", ""))
+        words = zip(region.split("-"), self._asker_region.split("-"), strict=False)
+        return -len(list(takewhile(lambda pair: pair[0] == pair[1], words))), region, one.identifier
+
+    def _is_healthy(self, one: RRSet) -> bool:
+        if not check_passes(one.check, self._checks):
+            return False
+        if not one.evaluates_target:
+            return True
+        if self._stays_in_zone(one):
+            return any(self._is_healthy(member) for member in self._groups.get((one.alias, one.kind), ()))
+        return balancer_of(self._load_balancers, one.alias).healthy
+
+    def _stays_in_zone(self, one: RRSet) -> bool:
+        return one.alias_zone == self._hosted_zone
