@@ -5,14 +5,17 @@ import json
 import math
 import time
 from collections.abc import Callable, Iterable, Mapping
+from copy import deepcopy
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 from aiohttp import web
 
-from failover.lab.providers.clouddns_records import Refused, apply, served
+from failover.lab.providers.clouddns_records import Refused, apply
+from failover.lab.providers.clouddns_routing import as_listed, served
 from failover.lab.providers.service_account import Account
-from failover.lab.providers.shared import Bucket, ZoneServers
+from failover.lab.providers.shared import Bucket, Key, ServedRecords, ZoneServers
 from failover.lab.providers.standin import StandIn
 from failover.lab.refusals import FENCE_PREFIX, fence_text
 
@@ -25,6 +28,8 @@ QUOTA = {
     "itemsPerRoutingPolicy": 100,
 }
 PAGE_MAX = 1000
+PRIVATE_NAME_SERVER = "ns-gcp-private.googledomains.com."
+"""Every private zone names this server, which nobody can ask."""
 
 
 class CloudDNSFake(StandIn):
@@ -34,7 +39,12 @@ class CloudDNSFake(StandIn):
     * `settle_s`: seconds from `pending` to `done`.
     * `behind_s`: seconds from `done` until the name servers have the change.
 
-    `private`: the zone answers inside its networks only. `token_s`: delay of its token endpoint.
+    These attributes can be set; the last two take effect with the next `publish()`:
+
+    * `private`: the zone answers inside its networks only. Its name servers play the resolver of these networks.
+    * `token_s`: delay of its token endpoint.
+    * `unhealthy`: the addresses of health-checked targets that fail.
+    * `asker_region`: the Google Cloud region from which all queries come.
     """
 
     def __init__(
@@ -60,6 +70,9 @@ class CloudDNSFake(StandIn):
         self.settle_s = settle_s
         self.private = False
         self.token_s = 0.0
+        self.unhealthy: set[str] = set()
+        self.asker_region = ""
+        self._change_numbers = count(1)
         self.quota = {**QUOTA, **(quota or {})}
         self.account = account or Account.generate()
         self._changes: dict[str, tuple[dict[str, Any], float]] = {}
@@ -82,10 +95,39 @@ class CloudDNSFake(StandIn):
             self.rrsets[(name, kind)] = _rrset(name, kind, ttl, list(values))
         self.publish()
 
+    def put(self, *rows: Mapping[str, Any]) -> None:
+        """Create or replace record sets in the API's shape, as their owner would. Raises Refused."""
+        held = [self.rrsets[key] for row in rows if (key := (row["name"], row["type"])) in self.rrsets]
+        change = {"deletions": held, "additions": deepcopy(list(rows))}
+        self.rrsets = apply(change, self.rrsets, apex=self.apex, quota=self.quota)
+        self.publish()
+
+    def rows(self, *names: str) -> list[dict[str, Any]]:
+        """The record sets of these names, or of all, as the API lists them. The zone's own NS and SOA are left out."""
+        wanted = {name.rstrip(".") + "." for name in names}
+        return [
+            as_listed(item)
+            for (name, kind), item in sorted(self.rrsets.items())
+            if (not wanted or name in wanted) and (name != self.apex or kind not in ("NS", "SOA"))
+        ]
+
+    def shares(self, name: str, kind: str = "A") -> dict[str, float]:
+        """By value, the share of the answers that contain it, given the present records and their health."""
+        records = self._served().get((name.rstrip(".") + ".", kind))
+        found: dict[str, float] = {}
+        for share, values in records.choices if records else ():
+            found |= {value: found.get(value, 0.0) + share for value in values}
+        return found
+
     def publish(self) -> None:
-        """Send the present records to the name servers."""
+        """Send the present records to the name servers, with routing and health applied."""
         if not self.faults.frozen:
-            self.name_servers.publish(served(self.rrsets.values(), apex=self.apex))
+            self.name_servers.publish(self._served())
+
+    def _served(self) -> dict[Key, ServedRecords]:
+        return served(
+            self.rrsets.values(), apex=self.apex, unhealthy=self.unhealthy, asker_region=self.asker_region
+        )
 
     # -- the API -------------------------------------------------------------------------------------------------------
 
@@ -126,22 +168,32 @@ class CloudDNSFake(StandIn):
                     404, "notFound", f"The 'parameters.managedZone' resource named '{zone}' does not exist."
                 )
             case ("GET", ["managedZones", _]):
-                return web.json_response(
-                    {
-                        "kind": "dns#managedZone",
-                        "name": self.managed_zone,
-                        "dnsName": self.apex,
-                        "nameServers": list(self.name_servers.names),
-                        "visibility": "private" if self.private else "public",
-                    }
-                )
+                return web.json_response(self._zone_document())
             case ("GET", ["managedZones", _, "rrsets"]):
                 return self._list(request)
             case ("POST", ["managedZones", _, "changes"]):
                 return await self._change(request, body)
             case ("GET", ["managedZones", _, "changes", number]) if number in self._changes:
-                return web.json_response(self._change_document(number))
+                return web.json_response(self._change_now(number))
         return _error(404, "notFound", "Not Found")
+
+    def _zone_document(self) -> dict[str, Any]:
+        zone = {"kind": "dns#managedZone", "name": self.managed_zone, "dnsName": self.apex}
+        if not self.private:
+            return {**zone, "nameServers": list(self.name_servers.names), "visibility": "public"}
+        network = {
+            "kind": "dns#managedZonePrivateVisibilityConfigNetwork",
+            "networkUrl": f"https://www.googleapis.com/compute/v1/projects/{self.project}/global/networks/default",
+        }
+        return {
+            **zone,
+            "nameServers": [PRIVATE_NAME_SERVER],
+            "visibility": "private",
+            "privateVisibilityConfig": {
+                "kind": "dns#managedZonePrivateVisibilityConfig",
+                "networks": [network],
+            },
+        }
 
     def _list(self, request: web.Request) -> web.Response:
         name, kind = request.query.get("name"), request.query.get("type")
@@ -157,7 +209,7 @@ class CloudDNSFake(StandIn):
         answer: dict[str, Any] = {"kind": "dns#resourceRecordSetsListResponse"}
         missing = {"type"} if self.faults.untyped else {"rrdatas"} if self.faults.empty else set()
         answer["rrsets"] = [
-            {key: value for key, value in item.items() if key not in missing}
+            {key: value for key, value in as_listed(item).items() if key not in missing}
             for item in listed[start : start + limit]
         ]
         if start + limit < len(listed):
@@ -175,20 +227,23 @@ class CloudDNSFake(StandIn):
             await self._drop_connection(request)
         try:
             asked = json.loads(body)
-            self.rrsets = apply(asked, self.rrsets, apex=self.apex, quota=self.quota)
+            after = apply(asked, self.rrsets, apex=self.apex, quota=self.quota)
         except ValueError:
             return _error(400, "parseError", "Parse Error")
         except Refused as error:
             self._report_refused_fence(error.reason, asked)
             return _error(error.status, error.reason, error.sentence)
-        number = str(len(self._changes) + 1)
+        number = str(next(self._change_numbers))
+        if self.faults.loses():
+            return web.json_response(_change_document(number, asked, done=False))
+        self.rrsets = after
         delay_s = math.inf if self.faults.strands() else self.settle_s
         self._changes[number] = (asked, self._mono() + delay_s)
         self.publish_after(delay_s)
         if self.faults.lose_answers > 0:
             self.faults.lose_answers -= 1
             await self._drop_connection(request)
-        return web.json_response(self._change_document(number))
+        return web.json_response(self._change_now(number))
 
     def _report_refused_fence(self, reason: str, asked: Mapping[str, Any]) -> None:
         for one in asked.get("additions", []):
@@ -203,17 +258,20 @@ class CloudDNSFake(StandIn):
         request.transport.close()
         await asyncio.sleep(3600)
 
-    def _change_document(self, number: str) -> dict[str, Any]:
+    def _change_now(self, number: str) -> dict[str, Any]:
         asked, done_at = self._changes[number]
-        done = self._mono() >= done_at and not self.faults.frozen
-        return {
-            "kind": "dns#change",
-            "id": number,
-            "startTime": "2026-01-01T00:00:00Z",
-            "status": "done" if done else "pending",
-            "additions": asked.get("additions", []),
-            "deletions": asked.get("deletions", []),
-        }
+        return _change_document(number, asked, done=self._mono() >= done_at and not self.faults.frozen)
+
+
+def _change_document(number: str, asked: Mapping[str, Any], *, done: bool) -> dict[str, Any]:
+    return {
+        "kind": "dns#change",
+        "id": number,
+        "startTime": "2026-01-01T00:00:00Z",
+        "status": "done" if done else "pending",
+        "additions": asked.get("additions", []),
+        "deletions": asked.get("deletions", []),
+    }
 
 
 def _rrset(name: str, kind: str, ttl: int, values: list[str]) -> dict[str, Any]:

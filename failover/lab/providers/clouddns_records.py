@@ -2,7 +2,7 @@
 or nothing.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import dns.exception
@@ -10,9 +10,10 @@ import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 
-from failover.lab.providers.shared import Key, ServedRecords
+from failover.lab.providers.clouddns_routing import POLICIES, items_of, values_of
 
 COMPARED = ("name", "type", "ttl", "routingPolicy")
+ZERO_BY_DEFAULT = ("weight", "trickleTraffic", "enableFencing")
 KINDS = frozenset(
     {
         *(
@@ -104,9 +105,7 @@ def _check_quota(deletions: list[Any], additions: list[Any], quota: Mapping[str,
 
 def _values(item: Mapping[str, Any]) -> list[str]:
     policy = item.get("routingPolicy")
-    if policy is None:
-        return list(item.get("rrdatas", []))
-    return [value for one in policy.get("wrr", {}).get("items", []) for value in one.get("rrdatas", [])]
+    return [value for one in ([item] if policy is None else items_of(policy)) for value in values_of(one)]
 
 
 def _matches(held: Mapping[str, Any], asked: Mapping[str, Any]) -> bool:
@@ -116,9 +115,15 @@ def _matches(held: Mapping[str, Any], asked: Mapping[str, Any]) -> bool:
 
 
 def _normalized(value: Any) -> Any:
-    """A value for comparison: without `kind`, which only answers contain, and with numbers as floats."""
+    """A value for comparison: without the fields that only answers contain or that have their default, and with numbers
+    as floats.
+    """
     if isinstance(value, Mapping):
-        return {key: _normalized(item) for key, item in value.items() if key != "kind"}
+        return {
+            key: _normalized(item)
+            for key, item in value.items()
+            if key not in ("kind", "signatureRrdatas") and item != [] and (item or key not in ZERO_BY_DEFAULT)
+        }
     if isinstance(value, list):
         return [_normalized(item) for item in value]
     return float(value) if isinstance(value, int) else value
@@ -138,33 +143,39 @@ def _check_addition(item: Mapping[str, Any], index: int, *, apex: str, quota: Ma
     if (policy is None) is not bool(item.get("rrdatas")):
         raise Refused(400, "invalid", f"{where}' has rrdatas or a routingPolicy, one of them")
     if policy is not None:
-        items = policy.get("wrr", {}).get("items", [])
-        if not items or any(one.get("weight", -1) < 0 for one in items):
-            raise Refused(400, "invalid", f"Invalid value for {where}.routingPolicy.wrr.items'")
-        if len(items) > quota["itemsPerRoutingPolicy"]:
-            raise Refused(403, "quotaExceeded", f"{where}' is over the quota itemsPerRoutingPolicy")
-    values = _values(item)
-    if len(values) > quota["resourceRecordsPerRrset"] or len(set(values)) != len(values):
+        _check_policy(policy, kind, where=where, quota=quota)
+    for one in [item] if policy is None else items_of(policy):
+        _check_values(values_of(one), kind, where=where, quota=quota)
+
+
+def _check_policy(policy: Mapping[str, Any], kind: str, *, where: str, quota: Mapping[str, int]) -> None:
+    named = [name for name in POLICIES if name in policy]
+    if len(named) != 1:
+        raise Refused(400, "invalid", f"{where}.routingPolicy' has one of {', '.join(POLICIES)}")
+    items, paired = items_of(policy), "primaryBackup" in policy
+    locations = [] if "wrr" in policy else [one.get("location") for one in items[paired:]]
+    if (
+        not items[paired:]
+        or any(one.get("weight", 0) < 0 for one in items)
+        or not all(locations)
+        or len(set(locations)) != len(locations)
+        or not 0 <= policy[named[0]].get("trickleTraffic", 0) <= 1
+    ):
+        raise Refused(400, "invalid", f"Invalid value for {where}.routingPolicy.{named[0]}'")
+    if kind not in ("A", "AAAA") and any("healthCheckedTargets" in one for one in items):
+        raise Refused(400, "invalid", f"{where}' has health-checked targets, and is neither A nor AAAA")
+    if len(items) > quota["itemsPerRoutingPolicy"]:
+        raise Refused(403, "quotaExceeded", f"{where}' is over the quota itemsPerRoutingPolicy")
+
+
+def _check_values(values: Sequence[str], kind: str, *, where: str, quota: Mapping[str, int]) -> None:
+    """Check the values of a plain record set, or of one item of a routing policy."""
+    if not 1 <= len(values) <= quota["resourceRecordsPerRrset"] or len(set(values)) != len(values):
         raise Refused(400, "invalid", f"Invalid value for {where}.rrdatas'")
-    if kind == "CNAME" and policy is None and len(values) != 1:
+    if kind == "CNAME" and len(values) != 1:
         raise Refused(400, "invalid", f"{where}' is a CNAME of {len(values)} values")
     for value in values:
         try:
             dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.from_text(kind), value)
         except (dns.exception.DNSException, ValueError):
             raise Refused(400, "invalid", f"Invalid value for {where}.rrdata': '{value}'") from None
-
-
-def served(rrsets: Iterable[Mapping[str, Any]], *, apex: str) -> dict[Key, ServedRecords]:
-    """The records that the name servers serve."""
-    found: dict[Key, ServedRecords] = {}
-    for item in rrsets:
-        if item["name"] == apex and item["type"] in ("NS", "SOA"):
-            continue
-        choices: tuple[tuple[int, tuple[str, ...]], ...] = ((1, tuple(item.get("rrdatas", ()))),)
-        if "routingPolicy" in item:
-            given = item["routingPolicy"]["wrr"]["items"]
-            weighty = [one for one in given if one["weight"] > 0] or given
-            choices = tuple((max(1, round(one["weight"] * 10)), tuple(one["rrdatas"])) for one in weighty)
-        found[(item["name"], item["type"])] = ServedRecords(ttl=item["ttl"], choices=choices)
-    return found

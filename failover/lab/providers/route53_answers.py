@@ -4,12 +4,11 @@ The source is "How Amazon Route 53 chooses records when health checking is confi
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import takewhile
 
 from failover.lab.providers.alias_targets import DUALSTACK, LoadBalancer, balancer_of, plain_host
 from failover.lab.providers.route53_checks import HealthCheck, check_passes
 from failover.lab.providers.route53_records import RRSet
-from failover.lab.providers.shared import Key, ServedRecords
+from failover.lab.providers.shared import Key, ServedRecords, region_distance
 
 ALIAS_TTL = 60
 MULTIVALUE_MAX = 8
@@ -93,11 +92,9 @@ class Answers:
                 healthy = [one for one in group if "*" in one.place.values()]
         return [(1 / len(healthy), one) for one in healthy]
 
-    def _distance(self, one: RRSet) -> tuple[int, str, str]:
-        """Orders members by region: the more of its name a region shares with the asker's, the nearer it is."""
+    def _distance(self, one: RRSet) -> tuple[tuple[int, str], str]:
         region = one.region or str(one.place.get("AWSRegion", ""))
-        words = zip(region.split("-"), self._asker_region.split("-"), strict=False)
-        return -len(list(takewhile(lambda pair: pair[0] == pair[1], words))), region, one.identifier
+        return region_distance(region, self._asker_region), one.identifier
 
     def _is_healthy(self, one: RRSet) -> bool:
         if not check_passes(one.check, self._checks):

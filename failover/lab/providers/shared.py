@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from itertools import takewhile
 
 import dns.name
 import dns.rdata
@@ -94,6 +95,12 @@ class ServedRecords:
 
     ttl: int
     choices: tuple[tuple[float, tuple[str, ...]], ...]
+
+
+def region_distance(region: str, asker_region: str) -> tuple[int, str]:
+    """Orders a cloud's regions: the more leading words one shares with the asker's region, the nearer it is."""
+    words = zip(region.split("-"), asker_region.split("-"), strict=False)
+    return -len(list(takewhile(lambda pair: pair[0] == pair[1], words))), region
 
 
 class ZoneServers:
