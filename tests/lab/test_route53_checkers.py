@@ -11,7 +11,8 @@ from typer.testing import CliRunner
 from failover.cli.commands.registry import app
 from failover.lab.faults import FAULTS
 from failover.lab.play import dns_of
-from failover.lab.providers.checkers import Checkers, passes
+from failover.lab.providers.alias_targets import LoadBalancer
+from failover.lab.providers.checkers import Checkers, passes, probed_address
 from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.route53_checks import HealthCheck
 from failover.lab.scenario import ScenarioError
@@ -58,6 +59,46 @@ async def test_a_check_passes_by_what_the_endpoint_answers(
     assert not await passes(check(port, "HTTPS")), "it speaks no TLS"
     endpoint.close()
     assert not await passes(check(port, "TCP"))
+
+
+@pytest.mark.parametrize(
+    ("config", "address"),
+    [
+        ({"Type": "HTTP", "IPAddress": "127.0.0.1"}, "127.0.0.1"),
+        ({"Type": "HTTP", "FullyQualifiedDomainName": "Dualstack.near.example.net."}, "127.0.1.1"),
+        ({"Type": "HTTP", "IPAddress": "192.0.2.1", "FullyQualifiedDomainName": "near.example.net"}, None),
+        ({"Type": "HTTP", "FullyQualifiedDomainName": "far.example.net"}, None),
+        ({"Type": "HTTP", "FullyQualifiedDomainName": "localhost"}, None),
+        ({"Type": "HTTP", "IPAddress": "127.0.0.1", "Disabled": True}, None),
+        ({"Type": "CALCULATED"}, None),
+        ({"Type": "RECOVERY_CONTROL"}, None),
+    ],
+)
+def test_only_an_enabled_check_of_a_loopback_address_is_run(
+    config: dict[str, object], address: str | None
+) -> None:
+    table = {
+        "near.example.net": LoadBalancer(addresses=("127.0.1.1",)),
+        "far.example.net": LoadBalancer(addresses=("192.0.2.1",)),
+    }
+    assert probed_address(HealthCheck.of({"Id": "one", "HealthCheckConfig": config}), table) == address
+
+
+@pytest.mark.parametrize("healthy", [True, False])
+async def test_a_check_that_is_not_run_keeps_its_state(healthy: bool) -> None:
+    fake = Route53Fake("example.test")
+    number = fake.put_check({"HealthCheckConfig": {"Type": "RECOVERY_CONTROL", "FailureThreshold": 1}})
+    fake.set_health(number, healthy=healthy)
+    await Checkers(fake).round()
+    assert fake.checks[number].healthy is healthy
+
+
+async def test_a_check_by_host_name_asks_the_load_balancer_of_the_table(endpoint: asyncio.Server) -> None:
+    table = {"near.example.net": LoadBalancer(addresses=("127.0.0.1",))}
+    config = {"FullyQualifiedDomainName": "near.example.net", "Port": endpoint.sockets[0].getsockname()[1]}
+    for asked, well in (({"Type": "HTTP"}, True), ({"Type": "HTTP_STR_MATCH", "SearchString": "ok"}, False)):
+        one = HealthCheck.of({"Id": "one", "HealthCheckConfig": config | asked})
+        assert await passes(replace(one, healthy=not well), table) is well
 
 
 async def test_three_failures_in_a_row_take_a_record_out_of_the_answers_and_three_successes_bring_it_back(
