@@ -37,6 +37,7 @@ async def serve(config: dict[str, Any], control: Path) -> None:
     * `{"server": 0, "faults": {…}}`, with the servers of all providers counted in order
     * `{"provider": 1, "faults": {…}}`
     * `{"provider": 1, "dead": true}`
+    * `{"provider": 1, "list_into": FILE}`, which writes the record sets of a stand-in as JSON
     """
     providers = [await _start(config, one) for one in config["providers"]]
     for one, provider in zip(config["providers"], providers, strict=True):
@@ -49,6 +50,9 @@ async def serve(config: dict[str, Any], control: Path) -> None:
             servers[request["server"]].faults = Faults(**request["faults"])
             return
         provider = providers[request["provider"]]
+        if "list_into" in request and not isinstance(provider, list):
+            await asyncio.to_thread(Path(request["list_into"]).write_text, json.dumps(provider.rows()))
+            return
         dead = bool(request.get("dead"))
         for server in _servers(provider):
             server.faults = Faults(silent=dead)
@@ -86,7 +90,11 @@ async def _start(config: dict[str, Any], one: dict[str, Any]) -> Provider:
             fake.set_weighted(record["name"], "A", record["ttl"], dict.fromkeys(record["values"], 100))
         else:
             fake.set_records(record["name"], "A", record["ttl"], *record["values"])
+    if one["owner_records"]:
+        fake.put(*one["owner_records"])
     if isinstance(fake, Route53Fake):
+        for host, address in config["load_balancers"].items():
+            fake.set_load_balancer(host, address)
         checking = asyncio.create_task(Checkers(fake, interval_s=CHECKED_EVERY_S).run())
         CHECKING.add(checking)  # a reference keeps the task alive
     if isinstance(fake, CloudDNSFake):

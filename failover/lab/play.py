@@ -95,6 +95,7 @@ def up(
     controller: bool,
     dns: Sequence[str] = (),
     weights: bool = False,
+    steer: bool = False,
     etcd: bool = False,
     distance_s: float = 0.0,
     line: WriteLine,
@@ -107,7 +108,11 @@ def up(
     """
     lab = LabProcesses(
         make_lab(
-            dashboard=True, remote=True, etcd=etcd, distance_s=distance_s, **dns_of(dns, weights=weights)
+            dashboard=True,
+            remote=True,
+            etcd=etcd,
+            distance_s=distance_s,
+            **dns_of(dns, weights=weights, steer=steer),
         ),
         directory.resolve(),
     )
@@ -145,7 +150,7 @@ def up(
         lab.stop()
 
 
-def dns_of(dns: Sequence[str], *, weights: bool) -> dict[str, Any]:
+def dns_of(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[str, Any]:
     """Arguments of `make_lab` for these providers. Weighted records at Route 53 are prepared for health checks."""
     chosen = list(dns) or ["rfc2136"]
     for name in chosen:
@@ -153,9 +158,15 @@ def dns_of(dns: Sequence[str], *, weights: bool) -> dict[str, Any]:
             raise ScenarioError(f"there is no DNS provider {name!r}; there are {', '.join(CAPABILITIES)}")
         if weights and not CAPABILITIES[name].weights:
             raise ScenarioError(f"{name} has no weighted records; leave out --weights, or take another")
+        if steer and not CAPABILITIES[name].weights:
+            raise ScenarioError(
+                f"{name} has no routing records to steer; take --dns route53 or --dns clouddns"
+            )
+    if steer and weights:
+        raise ScenarioError("a steered name has its owner's weights; leave out --weights or --steer")
     if len(set(chosen)) != len(chosen):
         raise ScenarioError("each DNS provider once: several serve the same zone side by side")
-    return {"dns": chosen, "weights": weights, "prepare": weights and "route53" in chosen}
+    return {"dns": chosen, "weights": weights, "prepare": weights and "route53" in chosen, "steer": steer}
 
 
 def _until_stopped(lab: LabProcesses, talk: WriteLine) -> None:

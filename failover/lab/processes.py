@@ -18,6 +18,7 @@ import yaml
 from failover.lab.certificates import LabCertificates, write_certificates
 from failover.lab.etcd import PREFIX, LabSite, find_etcd, member_arguments, routes_of
 from failover.lab.launcher import LaunchedProcess, Launcher
+from failover.lab.owner_records import owner_records
 from failover.lab.topology import ZONE, Lab, credentials_path, workload_names, write_policies
 from failover.model.errors import FailoverError
 from failover.web.new_user import client_file_text, user_document
@@ -70,7 +71,7 @@ class LabProcesses:
         folder.mkdir(parents=True, exist_ok=True)
         folder.chmod(0o700)
         addresses = ["127.0.0.1", *(cluster.address for cluster in lab.clusters)]
-        names = [f"{cluster.name}.{ZONE}" for cluster in lab.clusters]
+        names = [lab.hostname_of(cluster) for cluster in lab.clusters]
         self.certificates = write_certificates(folder, addresses, ["localhost", *names])
         token, secret = secrets.token_urlsafe(24), _base64(secrets.token_bytes(32))
         self._write_key(secret)
@@ -180,6 +181,10 @@ class LabProcesses:
 
     def _names(self, secret: str) -> dict[str, Any]:
         values = sorted(one.address for one in self.lab.clusters)
+        records = [
+            {"name": f"{app.name}.{ZONE}.", "ttl": 5, "values": values} for app in self.lab.applications
+        ]
+        balancers = {self.lab.hostname_of(one): one.address for one in self.lab.clusters}
         return {
             "apex": ZONE,
             "prepare": self.lab.prepare,
@@ -189,14 +194,14 @@ class LabProcesses:
                     "ports": list(self.lab.dns_ports[2 * number : 2 * number + 2]),
                     "api_port": self.lab.dns_api_ports[number],
                     "credentials": str(credentials_path(self.folder, provider)),
+                    "owner_records": owner_records(self.lab, provider),
                 }
                 for number, provider in enumerate(self.lab.dns)
             ],
             "key_name": KEY_NAME,
             "secret": secret,
-            "records": [
-                {"name": f"{app.name}.{ZONE}.", "ttl": 5, "values": values} for app in self.lab.applications
-            ],
+            "records": [] if self.lab.steer else records,
+            "load_balancers": balancers if self.lab.steer else {},
         }
 
     # -- processes -----------------------------------------------------------------------------------------------------

@@ -12,7 +12,8 @@ from failover.lab.etcd import LabSite
 from failover.web.tokens import token_digest
 
 ZONE = "lab.test"
-
+BALANCERS = "elb.cloud.test"
+"""The domain of the clusters' load balancers in a lab with `steer`."""
 
 NODE = {"cpu": "32", "memory": "128Gi", "pods": "250"}
 """Allocatable resources of a node, unless a lab sets its own."""
@@ -73,6 +74,7 @@ class Lab:
       if it has none).
     * `weights`: DNS names have weighted records.
     * `prepare`: records at Route 53 are prepared for health checks.
+    * `steer`: DNS names have the routing records of an owner (`owner_records`), which the policy only steers.
     * `standby_port`: port of a second controller, 0 for none. `dashboard_port`: of the live page.
     * `remote`: it has an admin with a client file, and takes pushed policies.
     * `sites`: a controller and a member of etcd in each region, instead of one controller. `distance_s`: a round trip between them.
@@ -89,6 +91,7 @@ class Lab:
     dns_api_ports: tuple[int, ...] = (0,)
     weights: bool = False
     prepare: bool = False
+    steer: bool = False
     standby_port: int = 0
     dashboard_port: int = 0
     remote: bool = False
@@ -118,6 +121,10 @@ class Lab:
         first, *rest = self.dns
         del first
         return ("lab-test", *(f"lab-test-{provider}" for provider in rest))
+
+    def hostname_of(self, cluster: LabCluster) -> str:
+        """The host name of a cluster's endpoint."""
+        return f"{cluster.name}.{BALANCERS if self.steer else ZONE}"
 
     def in_domain(self, name: str) -> tuple[LabCluster, ...]:
         """Clusters of a domain, which is given without its kind."""
@@ -175,19 +182,7 @@ def _fleet(lab: Lab, digests: dict[str, str], ca_file: Path, kubeconfig: Path) -
     for one in lab.clusters:
         regions = providers.setdefault(one.provider, {})
         regions.setdefault(one.region, {}).setdefault(one.datacenter, []).append(
-            {
-                "name": one.name,
-                "endpoint": {"ipv4": [one.address], "hostname": f"{one.name}.{ZONE}"},
-                "access": {"kubeconfig": str(kubeconfig), "context": one.name},
-                "fence": "policy",
-                "probe": {
-                    "kind": "https",
-                    "port": one.endpoint_port,
-                    "path": "/healthz",
-                    "bodyContains": "ok",
-                    "caFile": str(ca_file),
-                },
-            }
+            _cluster(lab, one, ca_file, kubeconfig)
         )
     return {
         "profile": lab.profile,
@@ -212,6 +207,26 @@ def _fleet(lab: Lab, digests: dict[str, str], ca_file: Path, kubeconfig: Path) -
             for provider, regions in providers.items()
         ],
         "vantages": [_vantage(lab, vantage, digests) for vantage in lab.vantages],
+    }
+
+
+def _cluster(lab: Lab, one: LabCluster, ca_file: Path, kubeconfig: Path) -> dict[str, Any]:
+    """A cluster's policy entry. Where all records are aliases, its endpoint is a host name alone, as at EKS."""
+    hostname = lab.hostname_of(one)
+    by_name = lab.steer and lab.dns == ("route53",)
+    return {
+        "name": one.name,
+        "endpoint": {"hostname": hostname} if by_name else {"ipv4": [one.address], "hostname": hostname},
+        "access": {"kubeconfig": str(kubeconfig), "context": one.name},
+        "fence": "policy",
+        "probe": {
+            "kind": "https",
+            **({"address": one.address, "serverName": hostname} if by_name else {}),
+            "port": one.endpoint_port,
+            "path": "/healthz",
+            "bodyContains": "ok",
+            "caFile": str(ca_file),
+        },
     }
 
 
@@ -243,7 +258,7 @@ def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]
         "apex": ZONE,
         "provider": provider,
         "authoritative": servers,
-        "adopt": True,
+        **({"resolvers": servers[:1]} if lab.steer else {"adopt": True}),
         "timeout": "2s",
     }
     if provider == "rfc2136":
@@ -273,21 +288,21 @@ def _application(lab: Lab, one: LabApplication) -> dict[str, Any]:
                 **one.workload,
             }
         ],
-        "dns": [
-            {
-                "name": f"{one.name}.{ZONE}",
-                "zones": list(lab.zone_names()),
-                "type": "A",
-                "ttl": "5s",
-                "publish": "all",
-                **({"weights": True} if lab.weights else {}),
-            }
-        ],
+        "dns": [_name(lab, one)],
         **one.policy,
     }
     if one.window:
         spec["windows"] = [_window(one.window, datetime.now(UTC))]
     return spec
+
+
+def _name(lab: Lab, one: LabApplication) -> dict[str, Any]:
+    """The policy entry of an application's DNS name."""
+    name, zones = f"{one.name}.{ZONE}", list(lab.zone_names())
+    if lab.steer:
+        return {"name": name, **({"zones": zones} if zones[1:] else {"zone": zones[0]}), "steer": True}
+    weights = {"weights": True} if lab.weights else {}
+    return {"name": name, "zones": zones, "type": "A", "ttl": "5s", "publish": "all", **weights}
 
 
 def _window(weights: dict[str, int], now: datetime) -> dict[str, Any]:

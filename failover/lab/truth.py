@@ -15,7 +15,9 @@ import dns.query
 import dns.rdatatype
 import yaml
 
+from failover.lab.owner_records import owner_records
 from failover.lab.processes import LabProcesses
+from failover.lab.providers.clouddns_routing import as_listed
 from failover.lab.refusals import refusals_in
 from failover.lab.sleeper import outcomes_in
 from failover.lab.topology import ZONE, workload_names
@@ -154,7 +156,7 @@ def check_moved(lab: LabProcesses, moved: list[str]) -> list[str]:
             if server in lab.dead_servers:
                 continue
             found = answers(lab, app.name, server)
-            if lab.lab.weights:
+            if lab.lab.weights or lab.lab.steer:
                 found = _addresses_over_many_answers(lab, app.name, server)
             if found != tuple(serving):
                 wrong.append(
@@ -216,9 +218,29 @@ def check_fenced_off(lab: LabProcesses) -> list[str]:
     return wrong
 
 
+def check_as_written(lab: LabProcesses) -> list[str]:
+    """Problems if the record sets of a steered name are not exactly those that its owner wrote."""
+    wrong: list[str] = []
+    names = {f"{app.name}.{ZONE}." for app in lab.lab.applications}
+    for number, provider in enumerate(lab.lab.dns if lab.lab.steer else ()):
+        file = lab.folder / f"{provider}.records"
+        lab.tell("names", {"provider": number, "list_into": str(file)})
+        held = [row for row in json.loads(file.read_text()) if row.get("Name", row.get("name")) in names]
+        written = [
+            as_listed(row) if provider == "clouddns" else row for row in owner_records(lab.lab, provider)
+        ]
+        wrong += [f"{provider} lacks the owner's {json.dumps(row)}" for row in written if row not in held]
+        wrong += [
+            f"{provider} has {json.dumps(row)}, which the owner did not write"
+            for row in held
+            if row not in written
+        ]
+    return wrong
+
+
 def check_home(lab: LabProcesses) -> list[str]:
     """Problems if the fleet is not back in its first state."""
-    wrong = check_moved(lab, [])
+    wrong = check_moved(lab, []) + check_as_written(lab)
     share = {name: count // len(lab.lab.clusters) for name, count in expected_workloads(lab).items()}
     for one in lab.lab.clusters:
         states = workloads(lab, one.name) or {}

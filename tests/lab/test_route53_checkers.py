@@ -129,7 +129,12 @@ def answers_of(fake: Route53Fake) -> set[str]:
 
 
 def test_a_lab_is_served_by_the_providers_that_are_asked_for() -> None:
-    assert dns_of((), weights=False) == {"dns": ["rfc2136"], "weights": False, "prepare": False}
+    assert dns_of((), weights=False) == {
+        "dns": ["rfc2136"],
+        "weights": False,
+        "prepare": False,
+        "steer": False,
+    }
     assert dns_of(("route53", "clouddns"), weights=True)["prepare"]
     assert not dns_of(("clouddns",), weights=True)["prepare"]
     for providers, weights, said in (

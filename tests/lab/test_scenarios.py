@@ -63,6 +63,7 @@ def test_the_scenarios_that_the_project_promises_are_there() -> None:
         "region-loss-route53",
         "region-loss-clouddns",
         "region-loss-prepared",
+        "region-loss-steered",
         "provider-down",
         "stale-writer",
         "failback-by-weights",

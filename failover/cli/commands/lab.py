@@ -54,6 +54,14 @@ def lab_up(
         bool,
         typer.Option("--weights", help="Weighted records; at route53 with prepare: true, for `dns prepare`."),
     ] = False,
+    steer: Annotated[
+        bool,
+        typer.Option(
+            "--steer",
+            help="The names have an owner's records with weights 50/30/20, which the policy only steers: aliases at "
+            "route53, addresses at clouddns.",
+        ),
+    ] = False,
     controllers: Annotated[
         int | None,
         typer.Option(
@@ -85,6 +93,7 @@ def lab_up(
         controller=controller,
         dns=dns or (),
         weights=weights,
+        steer=steer,
         etcd=etcd,
         distance_s=int(milliseconds[1]) / 1000,
         line=render.line,

@@ -43,7 +43,8 @@ def values_of(item: Document, unhealthy: Collection[str] = ()) -> tuple[str, ...
 
 def as_listed(rrset: Document) -> dict[str, Any]:
     """A record set as the API lists it: every part has its `kind`, lists of values may be empty, and weights are floats."""
-    return {"rrdatas": [], "signatureRrdatas": [], **_listed_part(rrset, "")}
+    always = {"kind": "dns#resourceRecordSet", "rrdatas": [], "signatureRrdatas": []}
+    return {**always, **_listed_part(rrset, "")}
 
 
 def _listed_part(value: Any, field: str) -> Any:
