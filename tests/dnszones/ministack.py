@@ -18,11 +18,14 @@ import boto3
 
 from failover.dnszones import open_zone
 from failover.lab.free_ports import free_ports
-from failover.lab.providers.route53_records import RRSet, served
+from failover.lab.providers.alias_targets import LoadBalancer
+from failover.lab.providers.route53_answers import Answers
+from failover.lab.providers.route53_checks import HealthCheck
+from failover.lab.providers.route53_records import RRSet
 from failover.lab.providers.shared import ZoneServers
-from failover.model.policy import NameServer as Server
-from failover.model.policy import Zone
 from failover.model.ports import DNSZone
+from failover.model.zones import NameServer as Server
+from failover.model.zones import Zone
 from tests.servers.observers import program
 from tests.servers.process import Process
 
@@ -43,6 +46,7 @@ def run_ministack(folder: Path) -> Iterator[str]:
     """The URL of a ministack on loopback, until the caller is done with it."""
     (port,) = free_ports(1)
     environment = {
+        "BIND_HOST": "127.0.0.1",
         "GATEWAY_PORT": str(port),
         "EDGE_PORT": str(port),
         "MINISTACK_HOST": "127.0.0.1",
@@ -69,7 +73,7 @@ def _listens(port: int) -> bool:
 
 
 class MinistackWorld:
-    """One hosted zone at ministack, and its mirror."""
+    """One hosted zone at ministack, and its mirror. `client`: boto3's. `load_balancers`: the targets of aliases."""
 
     zone: Zone
 
@@ -79,7 +83,8 @@ class MinistackWorld:
         self._behind = ZoneServers(f"{APEX}.")
         self._opened: list[DNSZone] = []
         self._mirroring: asyncio.Task[None] | None = None
-        self._client: Any = boto3.client(
+        self.load_balancers: dict[str, LoadBalancer] = {}
+        self.client: Any = boto3.client(
             "route53",
             region_name="us-east-1",
             endpoint_url=url,
@@ -89,7 +94,7 @@ class MinistackWorld:
 
     async def start(self) -> None:
         made = await asyncio.to_thread(
-            self._client.create_hosted_zone, Name=APEX, CallerReference=str(time.monotonic_ns())
+            self.client.create_hosted_zone, Name=APEX, CallerReference=str(time.monotonic_ns())
         )
         await self._behind.start()
         credentials = self._directory / "credentials"
@@ -117,22 +122,28 @@ class MinistackWorld:
             await self._copy()
 
     async def _copy(self) -> None:
-        self._behind.publish(served(await asyncio.to_thread(self._list), {}, apex=f"{APEX}."))
+        rrsets = await asyncio.to_thread(self._list)
+        checks = await asyncio.to_thread(self._checks) if any(item.check for item in rrsets) else {}
+        answers = Answers(
+            rrsets,
+            checks,
+            apex=f"{APEX}.",
+            hosted_zone=self.zone.hosted_zone,
+            load_balancers=self.load_balancers,
+        )
+        self._behind.publish(answers.served(), answers.targets())
 
     def _list(self) -> list[RRSet]:
-        pages = self._client.get_paginator("list_resource_record_sets")
+        pages = self.client.get_paginator("list_resource_record_sets")
         return [
-            RRSet(
-                name=item["Name"],
-                kind=item["Type"],
-                ttl=item["TTL"],
-                values=tuple(record["Value"] for record in item["ResourceRecords"]),
-                identifier=item.get("SetIdentifier", ""),
-                weight=item.get("Weight"),
-            )
+            RRSet.of(item)
             for page in pages.paginate(HostedZoneId=self.zone.hosted_zone)
             for item in page["ResourceRecordSets"]
         ]
+
+    def _checks(self) -> dict[str, HealthCheck]:
+        pages = self.client.get_paginator("list_health_checks").paginate()
+        return {item["Id"]: HealthCheck.of(item) for page in pages for item in page["HealthChecks"]}
 
     def open(self, **changed: Any) -> DNSZone:
         zone = open_zone(replace(self.zone, **changed), mono=time.monotonic)
@@ -147,20 +158,12 @@ class MinistackWorld:
         ]
         wanted = [RRSet(name=owner, kind=kind, ttl=ttl, values=values)] if values else []
         changes = [
-            {
-                "Action": action,
-                "ResourceRecordSet": {
-                    "Name": item.name,
-                    "Type": item.kind,
-                    "TTL": item.ttl,
-                    "ResourceRecords": [{"Value": value} for value in item.values],
-                },
-            }
+            {"Action": action, "ResourceRecordSet": item.row()}
             for action, items in (("DELETE", held), ("CREATE", wanted))
             for item in items
         ]
         await asyncio.to_thread(
-            self._client.change_resource_record_sets,
+            self.client.change_resource_record_sets,
             HostedZoneId=self.zone.hosted_zone,
             ChangeBatch={"Changes": changes},
         )
