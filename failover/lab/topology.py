@@ -252,13 +252,15 @@ def credentials_path(folder: Path, provider: str) -> Path:
 
 
 def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]:
+    """A zone's policy entry. Its first name server plays the resolver, so that no target of an alias is looked up outside."""
     provider = lab.dns[number]
     servers = [{"address": "127.0.0.1", "port": port} for port in lab.dns_ports[2 * number : 2 * number + 2]]
     common = {
         "apex": ZONE,
         "provider": provider,
         "authoritative": servers,
-        **({"resolvers": servers[:1]} if lab.steer else {"adopt": True}),
+        **({} if lab.steer else {"adopt": True}),
+        **({"resolvers": servers[:1]} if lab.steer or lab.dns == ("route53",) else {}),
         "timeout": "2s",
     }
     if provider == "rfc2136":
