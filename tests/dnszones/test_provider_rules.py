@@ -15,8 +15,8 @@ from failover.dnszones.route53.zone import Route53Zone, identifier_of
 from failover.lab.providers.route53_records import RRSet
 from failover.model.errors import Conflict, Rejected, Unavailable
 from failover.model.ids import ZoneName
-from failover.model.policy import Zone
 from failover.model.records import RecordType
+from failover.model.zones import Zone
 from tests.planner.fleet import entry
 
 from .worlds import SHOP, CloudDNSWorld, Route53World, Writer, create, record, values_at
@@ -124,30 +124,30 @@ def test_cloud_dns_tells_a_race_by_the_status(status: int, reason: str) -> None:
     assert isinstance(translate(error, where="zone z", target="z", sent_changes=True), Conflict)
 
 
-async def test_a_private_zone_of_the_same_name_is_refused(
+async def test_a_private_zone_without_resolvers_passes_the_check_with_a_warning(
     route53: Route53World, clouddns: CloudDNSWorld
 ) -> None:
-    for world, field in ((route53, "hostedZone"), (clouddns, "managedZone")):
+    for world in (route53, clouddns):
         world.fake.private = True
         (problem,) = await world.open().check([SHOP_A])
-        assert "is a private zone" in problem.sentence
-        assert field in problem.sentence
+        assert "is private" in problem.sentence
+        assert "`resolvers`" in problem.sentence
+        assert problem.warning
 
 
-async def test_aliases_and_records_of_a_traffic_policy_are_told_and_never_replaced(
+async def test_aliases_and_records_of_a_traffic_policy_are_read_as_unwritable(
     route53: Route53World,
 ) -> None:
     zone = route53.open()
     plain = RRSet(name=SHOP_EAST.name, kind="A", ttl=60, values=(EAST,))
     for one, words in (
-        (replace(plain, values=(), alias="lb.example.net."), "is an alias of lb.example.net"),
-        (replace(plain, instance="7a"), "is a record of traffic policy instance 7a"),
+        (replace(plain, values=(), alias="lb.example.net."), "alias of lb.example.net"),
+        (replace(plain, instance="7a"), "record of traffic policy instance 7a"),
     ):
         route53.fake.rrsets[one.key] = one
         route53.fake.publish()
-        (problem,) = await zone.check([SHOP_A])
-        assert words in problem.sentence
-        assert not problem.warning
+        (held,) = (await zone.read([SHOP_EAST], [SHOP])).record_sets
+        assert words in held.unwritable
 
 
 async def test_a_weighted_cname_may_have_a_long_target(route53: Route53World) -> None:
