@@ -10,6 +10,7 @@ from failover.cli.run_plan import confirm
 from failover.controller.clock import SystemClock
 from failover.controller.zone_checks import chosen_zones
 from failover.model.errors import UsageError
+from failover.model.records import CAPABILITIES
 
 Checks = tuple[tuple[str, str], ...]
 """Route 53 health checks as (address, id); the id is "" where an address has none."""
@@ -26,19 +27,26 @@ def prepare_checks(place: Place, zone: str, *, yes: bool = False) -> bool:
         )
     policy = policy_of(place).policy
     (entry,) = chosen_zones(policy, [zone])
-    if not entry.prepare:
-        raise UsageError(f"zone {zone} does not say prepare: true (a zone at route53 may)")
+    if not CAPABILITIES[entry.provider].health_checked:
+        raise UsageError(
+            f"zone {zone} is at {entry.provider}, which needs no preparation (only route53 does)"
+        )
     from failover.dnszones.route53.health_checks import checked_clusters
     from failover.dnszones.route53.zone import Route53Zone
 
-    clusters = checked_clusters(policy, entry.name)
-    if not clusters:
+    clusters = checked_clusters(policy, entry.name) if entry.prepare else ()
+    if not clusters and not any(
+        name.steered and name.zone == zone for one in policy.applications for name in one.dns
+    ):
         raise UsageError(
             f"no name in zone {zone} says weights: true, and health checks stand beside weighted records"
+            if entry.prepare
+            else f"zone {zone} does not say prepare: true, and has no steered name"
         )
 
     async def with_zone(ask: Callable[[Route53Zone], Awaitable[Checks]]) -> Checks:
         opened = Route53Zone(entry, mono=lambda: SystemClock().now().mono)
+        opened.follow(policy)
         try:
             return await ask(opened)
         finally:

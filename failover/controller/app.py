@@ -25,6 +25,7 @@ from failover.controller.state.context import Context
 from failover.controller.state.leadership import Leadership
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.observed import ObservedFleet
+from failover.controller.state.probes import Probes
 from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.differences import Comparison
 from failover.controller.status.document import build_status
@@ -51,7 +52,6 @@ from failover.model.store_member import LEFT_BEHIND, StoreMember
 from failover.model.time import Now
 from failover.model.verdict import Judgement, WarmUp
 from failover.policy.generation import no_longer_named
-from failover.probes import build_definitions
 from failover.status.document import Fences, Status
 from failover.status.document import Schedule as ScheduleRow
 from failover.supervision import start_task
@@ -77,15 +77,13 @@ class Controller:
     ) -> None:
         now = ports.clock.now()
         self.ports = ports
-        self._read_ca = read_ca
+        self._probes = Probes(ports, read_ca)
         self._pace = pace
         self.inbox = Inbox()
         self.problems: Callable[[], tuple[Problem, ...]] = tuple
         self.listener_causes: Callable[[datetime], Iterable[Cause]] = lambda now: ()
         self.jobs: Callable[[], list[ScheduleRow]] = list
         self.on_own_observation: Callable[[Observation], None] = lambda observation: None
-        self.definitions: tuple[ProbeDefinition, ...] = ()
-        self._hashes: dict[tuple[str, str, str], str] = {}
         self.context = Context(
             ports=ports,
             policy=policy,
@@ -131,6 +129,7 @@ class Controller:
         self._blindness = BlindnessWatch(self.context)
         self._objects = ObjectWatch(self.context)
         self.context.observed.on_server = self._server_turned
+        self.context.observed.on_zone = self._follow_members
         self.context.observed.owned_names = lambda: self.context.journal.owned
         self.context.observed.on_lost_changes = partial(self.context.emit_event, "target.trouble")
         self.context.observed.on_defect = self.context.report_defect
@@ -142,6 +141,10 @@ class Controller:
     @property
     def policy(self) -> Policy:
         return self.context.policy
+
+    @property
+    def definitions(self) -> tuple[ProbeDefinition, ...]:
+        return self._probes.definitions
 
     @property
     def acting(self) -> bool:
@@ -192,9 +195,6 @@ class Controller:
         word = "serves what the primary holds" if answer.matches else answer.detail or "does not answer"
         self.context.emit_event("dns.server", f"zone {zone}: {answer.server}: {word}", zone=zone)
 
-    def _doubt(self, sentence: str) -> None:
-        self.context.require_operator_review(sentence)
-
     def _report_identity_mismatch(self, cluster: ClusterName, sentence: str) -> None:
         self.context.emit_event("cluster.stranger", sentence, cluster=cluster)
 
@@ -202,12 +202,12 @@ class Controller:
 
     def _install_policy(self, policy: Policy) -> None:
         """Put a policy in force, or raise and change nothing: its probes may name a CA bundle that is gone (I29)."""
-        self._define_probes(policy)
+        self._probes.define(policy)
         self.context.use_policy(policy)
 
-    def _define_probes(self, policy: Policy) -> None:
-        self.definitions = build_definitions(policy, self.ports.api_servers, self._read_ca)
-        self._hashes = {item.key: item.definition_hash for item in self.definitions}
+    def _follow_members(self) -> None:
+        if self._probes.follow_members(self.policy, self.context.observed.zones.values()) and self._running:
+            self.vantage.follow(self.policy, self.definitions)
 
     async def use_policy(self, policy: Policy) -> None:
         """Replace the policy by another valid one. Unfinished runs keep their plans; new plans follow the new policy."""
@@ -242,7 +242,7 @@ class Controller:
 
     def targets_changed(self) -> None:
         """Adapters of clusters or zones were opened, closed or replaced: probe and read what is there now."""
-        self._define_probes(self.context.policy)
+        self._probes.define(self.context.policy)
         self._restart_observing()
 
     def _restart_observing(self) -> None:
@@ -345,7 +345,7 @@ class Controller:
         """Require a person if a fence holds an epoch above `known`, the highest in our journal."""
         fence = self.context.observed.highest_fence(self.policy.fleet.name)
         if fence > known:
-            self._doubt(
+            self.context.require_operator_review(
                 f"a fence carries epoch {fence}, but this journal ends at epoch {known}: it was restored or replaced, or another "
                 "controller acts with its own; check that, then `failover resume`"
             )
@@ -408,7 +408,7 @@ class Controller:
             context.health,
             Inputs(
                 policy=context.policy,
-                definitions=self._hashes,
+                definitions=self._probes.hashes,
                 received=received,
                 reports=reports,
                 cordoned=context.operator_state.cordoned_vantages,

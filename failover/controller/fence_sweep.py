@@ -78,9 +78,19 @@ class FenceSweep:
         for state in list(observed.zones.values()):
             for application in context.policy.applications:
                 names = [one for one in application.dns if one.zone == state.zone]
-                held = [found for one in names if (found := state.find(one.name, one.record_type))]
+                held = [
+                    found
+                    for one in names
+                    if (found := state.find(one.name, one.record_type)) and not found.unwritable
+                ]
                 standing = state.fence(application.name)
-                if held and self._is_ours(state, standing) and (standing.epoch if standing else 0) < low:
+                held.sort(key=lambda one: not one.steered)
+                steered = standing is None and any(one.steered for one in held)
+                if (
+                    held
+                    and (steered or self._is_ours(state, standing))
+                    and (standing.epoch if standing else 0) < low
+                ):
                     change = ZoneChange(
                         zone=state.zone,
                         application=application.name,

@@ -11,16 +11,18 @@ from typing import TYPE_CHECKING, Any
 
 from failover.controller.clock import SystemClock
 from failover.controller.delivery_warnings import put_back
+from failover.controller.name_checks import name_problems
 from failover.controller.state.observed import workloads_at, zone_names
 from failover.health.votes import HIDDEN
 from failover.model.codec import to_plain
 from failover.model.errors import TargetError
-from failover.model.ids import ClusterName, ZoneName
+from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, RightProblem
 from failover.model.objects import Manifests
 from failover.model.observation import Outcome, ProbeResult, Signal
 from failover.model.policy import FenceMode, Policy
 from failover.model.ports import Cluster, DNSZone
+from failover.model.records import RecordType
 from failover.model.store_member import StoreMember
 from failover.planner.targets import no_capacity
 from failover.status.document import Cluster as ClusterRow
@@ -55,10 +57,7 @@ async def check_live(
     try:
         told = await asyncio.gather(
             _clusters(policy, clusters, manifests, alone=seen is None),
-            *(
-                check_zone(name, item, zone_names(policy.applications, name)[0])
-                for name, item in zones.items()
-            ),
+            *(check_zone(policy, item) for item in zones.values()),
         )
     finally:
         await asyncio.gather(
@@ -185,18 +184,23 @@ def _hidden(names: Iterable[str], why: str) -> RightProblem:
     return RightProblem(target=", ".join(names), sentence=sentence, warning=True)
 
 
-async def check_zone(name: ZoneName, zone: DNSZone, names: Sequence[tuple[str, str]]) -> list[RightProblem]:
+async def check_zone(policy: Policy, zone: DNSZone) -> list[RightProblem]:
     """Problems that would hinder a failover in this zone, and names that no client can use yet, perhaps because the policy misspells them."""
+    name, (names, _) = zone.name, zone_names(policy.applications, zone.name)
     found = list(await zone.check(names))
-    if any(not item.warning for item in found):
-        return found
+    failed = any(not item.warning for item in found)
     try:
         state = await zone.read(names, ())
     except TargetError as error:
-        return [*found, RightProblem(target=name, sentence=str(error))]
+        return found if failed else [*found, RightProblem(target=name, sentence=str(error))]
+    found += name_problems(policy, state, private=zone.private)
     there = {item.key for item in state.record_sets}
-    absent = [f"{owner} {kind}" for owner, kind in names if (owner, kind) not in there]
-    if absent:
+    absent = [
+        f"{owner} {kind}"
+        for owner, kind in names
+        if (owner, kind) not in there and kind != RecordType.STEERED
+    ]
+    if absent and not failed:
         listed = ", ".join(absent[:NAMED_MAX]) + (" …" if len(absent) > NAMED_MAX else "")
         sentence = f"has no record {listed} yet: create it, or correct the name in the policy"
         found.append(RightProblem(target=name, sentence=sentence, warning=True))

@@ -5,12 +5,15 @@ from typing import Any
 
 from failover.controller.adapters import read_text
 from failover.controller.clock import SystemClock
-from failover.controller.state.observed import workloads_at, workloads_signal
+from failover.controller.state.observed import workloads_at, workloads_signal, zone_names
+from failover.controller.state.probes import probe_targets
+from failover.dnszones import open_zones
 from failover.kube import open_clusters
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import ProbeResult, Signal
 from failover.model.policy import Policy
+from failover.model.records import ZoneState
 from failover.model.text import without_name
 from failover.probes import ProberSet, build_definitions
 from failover.probes.cluster_state import nodes_result, result_of
@@ -30,6 +33,7 @@ def _row(subject: Subject, signal: Signal, result: ProbeResult, address: str = "
 async def probe_round(policy: Policy) -> dict[str, Any]:
     """`results`: a row for each probe. `problems`: why clusters cannot be opened."""
     clusters, problems = open_clusters(policy, SystemClock())
+    unread: list[str] = []
 
     async def read_cluster(name: ClusterName) -> list[dict[str, object]]:
         """Nodes and workloads as the API server tells; the cluster's whole inventory is read for it."""
@@ -49,8 +53,11 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
     async def ask() -> list[dict[str, object]]:
         prober = ProberSet(allow_cidrs=policy.fleet.probe_allow_cidrs)
         servers = {name: cluster.api_server for name, cluster in clusters.items()}
+        targets = probe_targets(policy, await _zones_with_named_members(policy, unread))
         definitions = [
-            each for item in build_definitions(policy, servers, read_text) for each in item.by_address()
+            each
+            for item in build_definitions(policy, servers, read_text, targets)
+            for each in item.by_address()
         ]
         try:
             results = await asyncio.gather(*(prober.probe(item) for item in definitions))
@@ -67,5 +74,18 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
 
     return {
         "results": await ask(),
-        "problems": [f"{name}: {without_name(text, name)}" for name, text in problems.items()],
+        "problems": [f"{name}: {without_name(text, name)}" for name, text in problems.items()] + unread,
     }
+
+
+async def _zones_with_named_members(policy: Policy, unread: list[str]) -> list[ZoneState]:
+    """Adds a sentence to `unread` for each that cannot be read."""
+    found, wanted = [], {name.zone for one in policy.applications for name in one.dns if name.identifiers}
+    for name, zone in open_zones(policy, SystemClock()).items() if wanted else ():
+        try:
+            found += [await zone.read(zone_names(policy.applications, name)[0], ())] if name in wanted else []
+        except TargetError as error:
+            unread.append(f"{name}: the load balancers of its members are not probed: {error}")
+        finally:
+            await zone.close()
+    return found

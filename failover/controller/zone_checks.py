@@ -6,18 +6,20 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.controller.clock import SystemClock
+from failover.controller.name_checks import name_problems
 from failover.controller.state.observed import zone_names
 from failover.controller.state.quotas import quota_row
 from failover.controller.watches.drift import drifted
 from failover.dnszones import open_zones
-from failover.dnszones.readback.delegation import servers_of
+from failover.dnszones.readback.delegation import Delegation, servers_of
 from failover.model.codec import to_plain
 from failover.model.errors import TargetError, UsageError
 from failover.model.ids import ZoneName
 from failover.model.journal import Run
-from failover.model.policy import Policy, Zone
+from failover.model.policy import Policy
 from failover.model.ports import DNSZone
-from failover.model.records import RecordSet, ZoneState
+from failover.model.records import RecordSet, ZoneState, label_of
+from failover.model.zones import Zone
 
 Drift = dict[ZoneName, tuple[str, ...]]
 
@@ -77,6 +79,7 @@ async def _status(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
             problems = [*problems, *await zone.check(names)]
         said = f"could not be read: {error}"
         return _row(entry, zone, problems, state, applications) | {"unread": said}
+    problems += name_problems(policy, state, private=zone.private)
     return _row(entry, zone, problems, state, applications) | {"quotas": await _quotas(zone)}
 
 
@@ -129,7 +132,7 @@ def _differences(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, l
                 theirs = states[other.zone].find(other.name, other.record_type)
                 if _answers(theirs) != _answers(held):
                     sentence = (
-                        f"{name.name} {name.record_type} holds {_answers(held)}, and {_answers(theirs)} at {other.zone}; "
+                        f"{name.label} holds {_answers(held)}, and {_answers(theirs)} at {other.zone}; "
                         f"`failover dns plan {name.zone}` and `failover dns plan {other.zone}` say which is as decided"
                     )
                     differing.setdefault(name.zone, []).append(sentence)
@@ -159,12 +162,13 @@ async def _verify(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
             "effective": False,
         }
     missing = [
-        f"{name} {kind} does not exist"
+        f"{label_of(name, kind)} does not exist"
         for name, kind in names
         if (name, kind) not in {i.key for i in state.record_sets}
     ]
     resolvers = await zone.ask_resolvers(state.record_sets)
-    delegation = await servers_of(entry)
+    delegation = Delegation() if zone.private else await servers_of(entry)
+    missing += [one.sentence for one in await zone.fallbacks(state.record_sets) if not one.unknown]
     answered = [item for item in servers if item.answered]
     return row | {
         "state": state,

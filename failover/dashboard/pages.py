@@ -18,6 +18,7 @@ from failover.model.text import capitalised, counted, one_line, some
 from failover.shipped import find_runbook
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
+from failover.status.records import answers_of
 from failover.status.times import ago, is_current
 
 STATIC = Path(__file__).with_name("static")
@@ -76,7 +77,14 @@ def _templates() -> Environment:
         lstrip_blocks=True,
         auto_reload=False,
     )
-    made.filters |= {"prose": _prose, "time": _time_of_day, "ago": ago, "counted": counted, "some": some}
+    made.filters |= {
+        "prose": _prose,
+        "time": _time_of_day,
+        "ago": ago,
+        "counted": counted,
+        "some": some,
+        "answers": answers_of,
+    }
     made.filters["capitalised"] = capitalised
     made.globals |= {"overview": overview, "offline": None, "stale": False, "live": False, "status": None}
     return made

@@ -10,9 +10,10 @@ from importlib import import_module
 from failover.dnszones.adapter import ZoneAdapter
 from failover.model.errors import LocalFault
 from failover.model.ids import ZoneName
-from failover.model.policy import Policy, Zone
+from failover.model.policy import Policy
 from failover.model.ports import Clock, DNSZone
 from failover.model.records import CAPABILITIES
+from failover.model.zones import Zone
 
 
 def open_zones(

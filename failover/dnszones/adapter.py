@@ -7,11 +7,13 @@ from collections.abc import Awaitable, Callable, Sequence
 from failover.dnszones.conflicts import explain_conflict
 from failover.dnszones.neighbours import Around
 from failover.dnszones.readback.delegated_servers import DelegatedServers, Published
+from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import Conflict, TargetError, Unavailable
+from failover.model.members import Fallback
 from failover.model.permit import Permit
-from failover.model.policy import NameServer, Policy, Zone
+from failover.model.policy import Policy
 from failover.model.ports import DNSZone
 from failover.model.records import (
     CAPABILITIES,
@@ -20,6 +22,7 @@ from failover.model.records import (
     ZoneCapabilities,
     ZoneChange,
 )
+from failover.model.zones import NameServer, Zone
 
 
 class ZoneAdapter(DNSZone, ABC):
@@ -32,6 +35,7 @@ class ZoneAdapter(DNSZone, ABC):
         self._apex = absolute_name(zone.apex)
         self._mono = mono
         self.around = Around()
+        self.private = False
         self.delegated = DelegatedServers(zone, mono=mono, published=self._published)
 
     @property
@@ -53,6 +57,13 @@ class ZoneAdapter(DNSZone, ABC):
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """The answers of the recursive servers under `resolvers`."""
         return await resolver_answers(self.entry, record_sets)
+
+    async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
+        """Asks the zone's name servers; for a private zone, its resolvers."""
+        servers = (
+            self.entry.resolvers if self.private or not self.entry.authoritative else self.entry.authoritative
+        )
+        return await fallbacks(self.entry, servers, record_sets)
 
     async def _ask_servers(
         self, ask: Callable[[NameServer, bool], Awaitable[ServerAnswer]]

@@ -6,8 +6,16 @@ from failover.dnszones.wire.names import absolute_name, rdata_type
 from failover.model.errors import FencedOff, Rejected
 from failover.model.fences import foreign_fence
 from failover.model.permit import Permit
-from failover.model.policy import Zone
-from failover.model.records import CAPABILITIES, TTL_MAX_S, RecordChange, RecordSet, RecordType, ZoneChange
+from failover.model.records import (
+    CAPABILITIES,
+    TTL_MAX_S,
+    RecordChange,
+    RecordSet,
+    RecordType,
+    ZoneChange,
+    changes_members,
+)
+from failover.model.zones import Zone
 
 FENCE_TTL_S = 60
 
@@ -29,7 +37,9 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
     if before is not None:
         if foreign := foreign_fence(before, change.fence_after):
             raise FencedOff(f"{where}: {foreign}", target=zone.name)
-    elif not (zone.adopt or change.adopt) and any(item.before is not None for item in change.changes):
+    elif not (zone.adopt or change.adopt) and any(
+        item.before is not None and not item.before.steered for item in change.changes
+    ):
         raise Rejected(
             f"{where}: its names exist and were not written by failover; `failover dns adopt {zone.name}` adopts them",
             target=zone.name,
@@ -42,8 +52,13 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
 def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Name, set[RecordType]]) -> None:
     after = item.after
     name, apex = absolute_name(after.name), absolute_name(zone.apex)
-    what = f"zone {zone.name}: {after.name} {after.record_type}"
-    rdata_type(after.record_type)
+    what = f"zone {zone.name}: {after.label}"
+    if item.before is not None and item.before.unwritable:
+        raise Rejected(f"{what}: {item.before.unwritable}", target=zone.name)
+    if not after.steered:
+        rdata_type(after.record_type)
+    elif sentence := changes_members(item):
+        raise Rejected(f"{what}: {sentence}", target=zone.name)
     if not name.is_subdomain(apex):
         raise Rejected(f"{what}: the name lies outside the zone {zone.apex}", target=zone.name)
     if not after.values:
@@ -51,7 +66,7 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
     if item.before is not None and (item.before.key != after.key or not item.before.values):
         raise Rejected(f"{what}: the old record set has another name or type, or is empty", target=zone.name)
     _refuse_unsafe_weights(zone, after, what)
-    if not 0 < after.ttl <= TTL_MAX_S:
+    if not after.steered and not 0 < after.ttl <= TTL_MAX_S:
         raise Rejected(f"{what}: the TTL must be between 1 s and a week, not {after.ttl} s", target=zone.name)
     types = seen.setdefault(name, set())
     if after.record_type in types:
@@ -81,13 +96,13 @@ def _refuse_unsafe_weights(zone: Zone, after: RecordSet, what: str) -> None:
         raise Rejected(f"{what}: each value needs exactly one weight", target=zone.name)
     if not any(after.weights):
         raise Rejected(f"{what}: all weights are 0, and clients would see an equal split", target=zone.name)
-    if min(after.weights) < 0 or max(after.weights) > able.weight_max:
+    if min(after.weights) < 0 or (max(after.weights) > able.weight_max and not after.steered):
         raise Rejected(f"{what}: weights must be between 0 and {able.weight_max}", target=zone.name)
 
 
 def refuse_wide_records(zone: Zone, change: ZoneChange, *, plain: int, weighted: int) -> None:
     """Raise Rejected for a record set with more values than the provider allows under one name and type."""
-    for item in (one.after for one in change.changes):
+    for item in (one.after for one in change.changes if not one.after.steered):
         most, what = (weighted, "weighted records") if item.weights else (plain, "values")
         if len(item.values) > most:
             raise Rejected(

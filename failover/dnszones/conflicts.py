@@ -3,7 +3,7 @@
 from failover.dnszones.wire.names import canonical_record_set
 from failover.model.errors import Conflict, FencedOff, TargetError
 from failover.model.fences import fence_text, foreign_fence
-from failover.model.records import RecordSet, ZoneChange, ZoneState
+from failover.model.records import RecordSet, ZoneChange, ZoneState, label_of
 
 
 class Unexplained(Conflict):
@@ -23,7 +23,7 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
     expected = {canonical_record_set(item.after).key: item.before for item in change.changes}
     actual = {item.key: item for item in state.record_sets}
     different = sorted(
-        " ".join(key) for key, before in expected.items() if _data_of(actual.get(key)) != _data_of(before)
+        label_of(*key) for key, before in expected.items() if _data_of(actual.get(key)) != _data_of(before)
     )
     unexpected = sorted(f"{name} {kind}" for name, kind in actual if (name, kind) not in expected)
     if fence_text(fence) != fence_text(change.fence_before):
@@ -40,12 +40,12 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
     )
 
 
-def _data_of(record_set: RecordSet | None) -> tuple[tuple[str, ...], tuple[int, ...]]:
-    """Canonical values and weights. Empty if there is no record set, and unchanged if a value does not fit the type."""
+def _data_of(record_set: RecordSet | None) -> tuple[object, ...]:
+    """All but the TTL, in canonical form; unchanged if a value does not fit the type."""
     if record_set is None:
-        return (), ()
+        return ()
     try:
         found = canonical_record_set(record_set)
     except TargetError:
-        return record_set.values, record_set.weights
-    return found.values, found.weights
+        found = record_set
+    return found.values, found.weights, found.resting, found.members

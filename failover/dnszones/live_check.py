@@ -13,8 +13,8 @@ from failover.dnszones.wire.names import absolute_name, rdata_type
 from failover.model.errors import TargetError
 from failover.model.expiry import expiry
 from failover.model.inventory import RightProblem
-from failover.model.policy import NameServer, Zone
 from failover.model.records import ServerAnswer
+from failover.model.zones import NameServer, Zone
 
 Question = tuple[dns.name.Name, dns.rdatatype.RdataType]
 

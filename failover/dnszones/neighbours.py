@@ -10,23 +10,28 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from failover.dnszones.address_hints import HINTS, HTTPS, Binding, binding_of, hinted
-from failover.model.dns_names import absolute_name, canonical_value
+from failover.dnszones.steering.routing_records import endpoint_key
+from failover.model.dns_names import absolute_name
 from failover.model.ids import ZoneName
 from failover.model.policy import Policy
-from failover.model.records import RecordType
+from failover.model.records import WIRE_TYPES, RecordType
 
 Key = tuple[str, str]
 Records = Mapping[Key, tuple[str, ...]]
 """Values in a zone file's text, by absolute name and type."""
 
 ADDRESSES = (RecordType.A, RecordType.AAAA)
-MANAGED = frozenset(item.value for item in RecordType)
+MANAGED = frozenset(item.value for item in WIRE_TYPES)
 BINDINGS = (HTTPS, "SVCB")
 WILDCARD = "*."
 SHOWN_MAX = 5
+ALIAS = "alias of "
+"""How the description of an alias begins."""
 
 _HERITAGE = re.compile(r"heritage=([\w.-]+)")
 _DETAIL = re.compile(r"/(owner|resource)=([^,\"\s]+)")
+_TYPE_FIRST = re.compile(r"^(a|aaaa|cname)-")
+_DOTTED_PREFIX = re.compile(r"^_|(^|[-_])(a|aaaa|cname)-?$|dns|txt|owner|registry|prefix")
 OCTODNS = "*octodns*"
 OCTODNS_LABEL = "_owner"
 
@@ -49,37 +54,38 @@ class Around:
     clusters: Mapping[str, str] = field(default_factory=dict)
     names: frozenset[str] = frozenset()
     applications: tuple[str, ...] = ()
+    create_only: frozenset[str] = frozenset()
+    """Names whose external-dns changes nothing back."""
 
     @classmethod
     def of(cls, policy: Policy, zone: ZoneName) -> "Around":
         clusters = {
-            canonical_value(kind, value): str(entry.name)
+            endpoint_key(value): str(entry.name)
             for entry in policy.fleet.clusters
-            for kind, values in (
-                (RecordType.A, entry.ipv4),
-                (RecordType.AAAA, entry.ipv6),
-                (RecordType.CNAME, (entry.hostname,) if entry.hostname else ()),
-            )
-            for value in values
+            for value in (*entry.ipv4, *entry.ipv6, entry.hostname)
+            if value
         }
         published = [(item.name, item.zone, one.name) for one in policy.applications for item in one.dns]
         return cls(
             clusters=clusters,
             names=frozenset(name for name, _, _ in published),
             applications=tuple(dict.fromkeys(str(owner) for _, held, owner in published if held == zone)),
+            create_only=frozenset(
+                item.name for one in policy.applications for item in one.dns if item.create_only
+            ),
         )
 
     def clusters_at(self, values: Iterable[str]) -> str:
         """The clusters behind these addresses and host names, as a sentence names them; "" for none."""
-        found = (self.clusters.get(canonical_value(RecordType.A, value.lower())) for value in values)
+        found = (self.clusters.get(endpoint_key(value.removeprefix(ALIAS))) for value in values)
         return ", ".join(dict.fromkeys(cluster for cluster in found if cluster))
 
 
 def questions(names: Sequence[Key], apex: str) -> tuple[Key, ...]:
     """What to ask a server that cannot list its zone."""
-    wanted: list[Key] = [(f"{WILDCARD}{apex}", kind.value) for kind in RecordType]
+    wanted: list[Key] = [(f"{WILDCARD}{apex}", kind.value) for kind in WIRE_TYPES]
     for name, kind in names:
-        marks = [name, f"{kind.lower()}-{name}"]
+        marks = [name, f"{kind.lower()}-{name}", f"edns-{kind.lower()}.{name}"]
         marks.append(f"{OCTODNS_LABEL}.{kind.lower()}.{name.replace(WILDCARD, '_wildcard.')}")
         wanted += [(name, other) for other in (*BINDINGS, *ADDRESSES) if other != kind]
         wanted += [(mark, "TXT") for mark in marks if mark.endswith(f".{apex}") or mark == apex]
@@ -88,15 +94,21 @@ def questions(names: Sequence[Key], apex: str) -> tuple[Key, ...]:
 
 def findings(names: Sequence[Key], records: Records, around: Around, apex: str) -> list[Finding]:
     """Everything around these names that a person should know before a disaster."""
-    managed = frozenset(names)
-    found = [*_owners(managed, records), *_hidden_by_fences(managed, records, around, apex)]
+    steered = {name for name, kind in names if kind == RecordType.STEERED}
+    plain = list(dict.fromkeys(name for name, _ in names if name not in steered))
+    managed = frozenset((*names, *((name, kind.value) for name in steered for kind in WIRE_TYPES)))
+    marked = owner_sentences([name for name in plain if name not in around.create_only], records)
+    told = (*marked.values(), *(delegation_of(name, records, apex) for name in plain))
+    found = [
+        *(Finding(sentence, stays=True) for sentence in told if sentence),
+        *_hidden_by_fences(managed, records, around, apex),
+    ]
     bindings = _bindings(records)
     for key in dict.fromkeys(names):
-        found += _unchangeable(key, records)
         if key[1] != RecordType.CNAME:
             found += _other_families(key[0], managed, records, around)
             for owner, kind, text in bindings.get(key[0], ()):
-                follows = owner == key[0] and kind == HTTPS
+                follows = owner == key[0] and kind == HTTPS and key[0] not in steered
                 binding = binding_of(text, key[0])
                 found += _bound(f"{owner} {kind}", binding, key, managed, around, follows)
         if key[0].startswith(WILDCARD):
@@ -107,48 +119,59 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
 # -- other tools -------------------------------------------------------------------------------------------------------
 
 
-def _owners(managed: Collection[Key], records: Records) -> Iterator[Finding]:
-    """Names that another tool manages. Its mark is a TXT record at the name, or at the name with a prefix."""
-    held = {name for name, kind in (*records, *managed) if kind != "TXT"}
-    ours = {name for name, _ in managed}
+def owner_sentences(names: Collection[str], records: Records) -> dict[str, str]:
+    """By name, why another tool would change it back. Its mark is a TXT record at the name, or at the name with a prefix."""
+    held = {*names, *(name for name, kind in records if kind != "TXT")}
+    found: dict[str, str] = {}
     for (mark, kind), values in sorted(records.items()):
         text = " ".join(values)
         tool = _HERITAGE.search(text)
-        if kind != "TXT" or not (tool or OCTODNS in text):
-            continue
-        name = _marked(mark, held)
-        if name not in ours:
+        if kind != "TXT" or not (tool or OCTODNS in text) or (name := _marked(mark, held)) not in names:
             continue
         who = tool[1] if tool else "octoDNS"
-        detail = ", ".join(f"{word} {value}" for word, value in _DETAIL.findall(text))
-        yield Finding(
-            f"{name} belongs to {who}{f' ({detail})' if detail else ''}, says the TXT record {mark}; it will undo a failover. "
-            f"Exclude the name there, then delete that record",
-            stays=True,
+        detail = ", ".join(dict.fromkeys(f"{word} {value}" for word, value in _DETAIL.findall(text)))
+        remedy = (
+            "; or run it with `--policy=create-only`, and write `externalDns: create-only` for the name"
+            if tool
+            else ""
         )
+        found.setdefault(
+            name,
+            f"{name} belongs to {who}{f' ({detail})' if detail else ''}, says the TXT record {mark}; it will undo a failover. "
+            f"Exclude the name there, then delete that record{remedy}",
+        )
+    return found
 
 
 def _marked(mark: str, held: Collection[str]) -> str:
-    """The name that a mark stands for: the longest end of it that has records; "" if it is none of another's."""
+    """The name that a mark stands for: the longest end of it that has records; "" if it is none of another's.
+
+    A prefix that ends with a dot is a label of its own: `edns-a.shop.example.` or `_edns.a-shop.example.`. A first label that
+    looks like no such prefix is taken for the mark of a name that was deleted.
+    """
     if mark.startswith(f"{OCTODNS_LABEL}."):
         return mark.split(".", 2)[2].replace("_wildcard.", WILDCARD)
-    first = mark.partition(".")[0]
-    return next((mark[at:] for at in range(len(first)) if mark[at:] in held), "")
+    first, _, rest = mark.partition(".")
+    if found := next((mark[at:] for at in range(len(first)) if mark[at:] in held), ""):
+        return found
+    typed = _TYPE_FIRST.sub("", rest)
+    if typed != rest and typed in held:
+        return typed
+    return rest if rest in held and _DOTTED_PREFIX.search(first) else ""
+
+
+def delegation_of(name: str, records: Records, apex: str) -> str:
+    """Why nobody asks this zone for a name that lies at or below a delegation; "" for any other."""
+    for owner, kind in records:
+        if kind == "NS" and owner != apex and (name == owner or name.endswith(f".{owner}")):
+            return (
+                f"{owner} is delegated to {', '.join(records[owner, kind][:2])}, so clients never ask this zone for {name}: "
+                "take the name out of the policy if those servers move its clients, as k8gb does"
+            )
+    return ""
 
 
 # -- records that lead clients elsewhere ---------------------------------------------------------------------------------
-
-
-def _unchangeable(key: Key, records: Records) -> Iterator[Finding]:
-    """An alias or a routing policy at the managed name. Providers' adapters describe them in words."""
-    described = [value for value in records.get(key, ()) if " " in value]
-    if described:
-        article = "an" if described[0][0] in "aeiou" else "a"
-        yield Finding(
-            f"{key[0]} {key[1]} is {article} {described[0]}. A failover never replaces one, and clients stay with it: put plain "
-            "records in its place",
-            stays=True,
-        )
 
 
 def _other_families(
@@ -227,7 +250,7 @@ def _hidden_by_fences(
 ) -> Iterator[Finding]:
     """A fence makes `<application>.<zone>` exist, and a wildcard answers only for names that do not (RFC 4592 section 2.2.2)."""
     wildcard = f"{WILDCARD}{apex}"
-    if not any((wildcard, kind.value) in (*records, *managed) for kind in RecordType):
+    if not any((wildcard, kind.value) in (*records, *managed) for kind in WIRE_TYPES):
         return
     taken = {name for name, _ in (*records, *managed)}
     hidden = [name for one in around.applications if (name := absolute_name(f"{one}.{apex}")) not in taken]

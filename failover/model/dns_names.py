@@ -20,3 +20,12 @@ def canonical_value(record_type: RecordType, value: str) -> str:
         return str(ip_address(value))
     except ValueError:
         return value
+
+
+MEMORY_LABEL = "_failover-resting"
+
+
+def memory_name(name: str, record_type: str) -> str:
+    """The name of the TXT record in which a zone remembers the resting weights and checks of a record set."""
+    label = MEMORY_LABEL if record_type == RecordType.STEERED else f"{MEMORY_LABEL}-{record_type.lower()}"
+    return f"{label}.{absolute_name(name).replace('*.', '_wildcard.')}"

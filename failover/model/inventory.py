@@ -307,8 +307,12 @@ class Demand:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RightProblem:
-    """A permission or setting that a failover needs and a cluster or zone lacks (`validate --live`)."""
+    """A permission or setting that a failover needs and a cluster or zone lacks (`validate --live`).
+
+    `snippet`: lines of configuration that would mend it.
+    """
 
     target: str
     sentence: str
     warning: bool = False
+    snippet: str = later("")

@@ -1,8 +1,9 @@
 """Splits record changes that are too large for one atomic change: all additions first, then all removals."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from failover.model.members import Weight
 from failover.model.records import RecordChange, RecordSet, RecordType, ZoneCapabilities
 
 Changes = tuple[RecordChange, ...]
@@ -12,6 +13,9 @@ RECORD_HEADER = 10
 
 POINTER = 2
 """Bytes of a name that is, or ends in, one that stands in the message already; the zone's own name always does."""
+
+MEMBER_BYTES = 160
+"""Upper bound for the usual host name of a load balancer, and for a line of remembered weights."""
 
 ADDRESS_BYTES = {RecordType.A: 4, RecordType.AAAA: 16}
 
@@ -67,7 +71,7 @@ class _Room:
         before = change.before.values if change.before is not None else ()
         values = (*before, *change.after.values)
         if not self.able.message:
-            return sum(len(value) for value in values)
+            return sum(len(value) for value in values) + _members(change) * MEMBER_BYTES
         name = len(change.after.name) + 1  # as many bytes as its text without escapes, its root included
         inside = change.after.name == self.apex or change.after.name.endswith(f".{self.apex}")
         owner = max(POINTER, name - (len(self.apex) + 1) + POINTER) if inside else name
@@ -80,13 +84,24 @@ class _Room:
 def _names(change: RecordChange) -> int:
     """Number of names by the provider's count: two values, old and new, are one name."""
     before = len(change.before.values) if change.before is not None else 0
-    return max(1, -(-(before + len(change.after.values)) // 2))
+    return max(1, -(-(before + len(change.after.values) + _members(change)) // 2))
+
+
+def _members(change: RecordChange) -> int:
+    """The values that a change states besides those of its record sets: of members' records, and remembered weights."""
+    both = [one for one in (change.before, change.after) if one is not None]
+    records = [record for one in both for member in one.members for record in member.records]
+    return sum(len(record.targets) for record in records) + sum(
+        len(one.resting) * (1 + one.steered) for one in both
+    )
 
 
 def _union(change: RecordChange, able: ZoneCapabilities) -> RecordSet:
-    """Old and new values together. A CNAME, and a set that turns from plain to weighted or back, changes at once."""
+    """Old and new values together. A CNAME, a set that turns from plain to weighted or back, and one that is
+    switched by its weights, changes at once.
+    """
     before, after = change.before, change.after
-    if before is None or bool(after.weights) != bool(before.weights):
+    if before is None or bool(after.weights) != bool(before.weights) or before.resting or after.resting:
         return after
     if after.record_type.value == "CNAME" and not after.weights:
         return after
@@ -94,11 +109,9 @@ def _union(change: RecordChange, able: ZoneCapabilities) -> RecordSet:
     most = able.weighted_max if after.weights else able.values_max
     if most and len(values) > most:
         return after
-    weights: tuple[int, ...] = ()
+    weights: tuple[Weight, ...] = ()
     if after.weights:
         of = dict(zip(after.values, after.weights, strict=True))
         of |= dict(zip(before.values, before.weights, strict=True))
         weights = tuple(of[value] for value in values)
-    return RecordSet(
-        name=after.name, record_type=after.record_type, ttl=after.ttl, values=values, weights=weights
-    )
+    return replace(after, values=values, weights=weights)

@@ -29,3 +29,5 @@ class PlanRequest:
     creates_only: bool = False
     previous: bool = False
     replace: tuple[str, ...] = ()
+    members_only: bool = False
+    """A repair that only switches members off again which somebody has switched on."""

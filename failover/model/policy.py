@@ -21,11 +21,11 @@ from failover.model.ids import (
 from failover.model.notifier import Notifier
 from failover.model.objective import Objective
 from failover.model.observation import ProbeKind, Reference
-from failover.model.records import RecordType
 from failover.model.replicas import ReleasedWorkload, ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import Schedule, Window
 from failover.model.user import User
+from failover.model.zones import DNSName, Zone
 
 TIER_DEFAULT = 5
 
@@ -94,13 +94,6 @@ class TrafficOrder(StrEnum):
     """DNS changes after the remaining clusters have enough capacity (I9), or before, if the policy says so."""
 
     AFTER_CAPACITY = "after-capacity"
-    FIRST = "first"
-
-
-class Publish(StrEnum):
-    """Which clusters a record set publishes: every serving one, or the first healthy in the listed order."""
-
-    ALL = "all"
     FIRST = "first"
 
 
@@ -278,53 +271,6 @@ class Fleet:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NameServer:
-    """One authoritative address. Updates go to the zone's `primary`; every one is read back."""
-
-    address: str
-    port: int = 53
-
-
-ZONE_PATIENCE_S, ZONE_PATIENCE_BESIDE_S = 600.0, 120.0
-"""The second where another provider holds the zone as well: it serves meanwhile, and a repair catches this one up."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Zone:
-    """One DNS zone at one provider, and how it is changed. Several may have one apex: each is fenced by itself.
-
-    `authoritative`: every address that is read back (I15). `adopt`: may a change claim names that we never wrote.
-    `resolvers`: recursive servers that are looked at once the TTL is over. `repair`: is drift put right unasked.
-    RFC 2136: `primary`, and `tsig_key_file`, a BIND key file of mode 0600.
-    Route 53, Cloud DNS: `hosted_zone` (the id; the managed zone's name), `project`, `credentials_file` and `profile`
-    (without them the SDK's own chain), `endpoint` (a URL other than the provider's own).
-    `requests_per_s`: what the account may send, of which a part is kept for failovers; 0: the provider's own default.
-    `prepare`: health-checked records beside the plain path (Route 53). `credentials_expire`: ISO date, "" for never.
-    `patience_s`: how long a run waits for a provider that answers nothing, before it goes on without it.
-    """
-
-    name: ZoneName
-    apex: str
-    provider: str = "rfc2136"
-    primary: NameServer | None = None
-    authoritative: tuple[NameServer, ...]
-    tsig_key_file: str = ""
-    adopt: bool = True
-    timeout_s: float = 3.0
-    hosted_zone: str = later("")
-    project: str = later("")
-    credentials_file: str = later("")
-    profile: str = later("")
-    endpoint: str = later("")
-    requests_per_s: float = later(0.0)
-    resolvers: tuple[NameServer, ...] = later(())
-    repair: bool = later(False)
-    prepare: bool = later(False)
-    credentials_expire: str = later("")
-    patience_s: float = later(ZONE_PATIENCE_S)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadRef:
     """One scalable object in a cluster. `object_kind`: Deployment, StatefulSet or ReplicaSet."""
 
@@ -397,22 +343,6 @@ class Workload:
     def mode(self) -> ReplicaMode:
         """How its replicas are counted, unless it has a single writer."""
         return self.replicas or (self.released.mode if self.released is not None else ReplicaMode.DIVIDED)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DNSName:
-    """One record set that publishes an application, at one provider. `clusters`: in order of preference for `first`.
-
-    `ttl`: seconds. `weighted`: every value carries a weight, so that a ramp gives exact shares.
-    """
-
-    name: str
-    zone: ZoneName
-    record_type: RecordType
-    ttl: int
-    publish: Publish = Publish.ALL
-    clusters: tuple[ClusterName, ...]
-    weighted: bool = later(False)
 
 
 @dataclass(frozen=True, kw_only=True)

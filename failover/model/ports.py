@@ -11,6 +11,7 @@ from typing import Any, Protocol, TypeVar, runtime_checkable
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
 from failover.model.inventory import ClusterInventory, RightProblem, WorkloadState
 from failover.model.journal import Entry, JournalEntry, ObjectChange, RaiseFence, ScaleChange
+from failover.model.members import Fallback
 from failover.model.notifier import Message, Notifier
 from failover.model.objects import (
     Listing,
@@ -190,6 +191,8 @@ class DNSZone(Protocol):
     """One zone at one provider."""
 
     name: ZoneName
+    private: bool
+    """The provider has said that only the zone's own networks can ask it. `check` and `verify` find that out."""
 
     @property
     def capabilities(self) -> ZoneCapabilities: ...
@@ -210,6 +213,10 @@ class DNSZone(Protocol):
 
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """Ask the recursive servers that the policy names; a TTL may have run down there. Never raises TargetError."""
+        ...
+
+    async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
+        """The members of steered names that should get no clients, and are answered or may be. Never raises TargetError."""
         ...
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:

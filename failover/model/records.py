@@ -1,12 +1,15 @@
 """DNS record sets, changes of them, the fence record that protects them, and the limits of each DNS provider."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
+from fractions import Fraction
 from typing import TypeAlias
 
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, Epoch, ZoneName
+from failover.model.members import Member, Resting, Routing, Weight
 
 OwnedName: TypeAlias = tuple[ZoneName, ApplicationName, str, str]
 """A record set that one application owns in one zone: the zone, the application, its absolute name and its type."""
@@ -22,6 +25,21 @@ class RecordType(StrEnum):
     A = "A"
     AAAA = "AAAA"
     CNAME = "CNAME"
+    STEERED = "steered"
+    """All routing records of a steered name, as one record set whose values are its members."""
+
+
+WIRE_TYPES = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
+"""The types that DNS itself knows."""
+
+
+WHOLE = 100
+"""Weight of a value that failover publishes; a staged return starts lower."""
+
+
+def label_of(name: str, record_type: str) -> str:
+    """A record set as sentences name it: `shop.example. A`, and a steered name by itself."""
+    return name if record_type == RecordType.STEERED else f"{name} {record_type}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,34 +47,86 @@ class RecordSet:
     """All records of one name and type. `name`: absolute, lower case, with the final dot; `values` sorted; `ttl` seconds.
 
     `weights`: of each value in turn, or () for a plain set, where clients see all values. They are shares of their sum.
+    A latency or failover member has 1 while it is on, and 0 while it is off.
     """
 
     name: str
     record_type: RecordType
     ttl: int
     values: tuple[str, ...]
-    weights: tuple[int, ...] = later(())
+    weights: tuple[Weight, ...] = later(())
+    resting: tuple[Resting, ...] = later(())
+    """The values whose weight failover has changed, sorted."""
+    routing: Routing | None = later(None)
+    members: tuple[Member, ...] = later(())
+    """Of a steered name: the member of each value in turn."""
+    named: bool = later(False)
+    """Its weighted records have identifiers that their owner chose."""
+    unwritable: str = later("")
+    """Why failover cannot change it, with the remedy; "" if it can."""
 
     @property
     def key(self) -> tuple[str, str]:
         return (self.name, self.record_type.value)
 
+    @property
+    def label(self) -> str:
+        return label_of(self.name, self.record_type)
+
+    @property
+    def steered(self) -> bool:
+        return self.record_type is RecordType.STEERED
+
     def same_data(self, other: "RecordSet | None") -> bool:
-        """Equal in everything that a client sees."""
+        """Equal in everything that a client sees, and in what the zone remembers."""
         return (
             other is not None
             and self.key == other.key
             and self.values == other.values
             and self.ttl == other.ttl
             and self.weights == other.weights
+            and self.resting == other.resting
+            and self.members == other.members
         )
 
     @property
     def answered(self) -> tuple[str, ...]:
-        """The values that clients can get: those with a weight above 0."""
+        """The values that clients can get: those with a weight above 0, and a secondary only while its primary is off."""
         if not self.weights:
             return self.values
-        return tuple(value for value, weight in zip(self.values, self.weights, strict=True) if weight)
+        on = tuple(value for value, weight in zip(self.values, self.weights, strict=True) if weight)
+        if self.routing is Routing.FAILOVER:
+            return tuple(value for value in on if not self.is_standby(value)) or on
+        return on
+
+    @property
+    def has_owners_weights(self) -> bool:
+        """Whether it is steered, or has weights or identifiers that somebody chose: then values are switched off, not removed."""
+        chosen = bool(self.weights) and (
+            self.named or any(self.resting_weight(one) != WHOLE for one in self.values)
+        )
+        return self.steered or chosen
+
+    def weight_of(self, value: str) -> Weight:
+        """The present weight of a value in a weighted set; 0 if it is not there."""
+        return self.weights[self.values.index(value)] if value in self.values else 0
+
+    def resting_weight(self, value: str) -> Weight:
+        """The weight that the owner gave a value."""
+        return next((one.weight for one in self.resting if one.value == value), self.weight_of(value))
+
+    def is_standby(self, value: str) -> bool:
+        """Whether a value gets clients only in the place of others: it rests at weight 0, or is a secondary."""
+        if self.routing in (Routing.FAILOVER, Routing.LATENCY):
+            return any(one.secondary for one in self.members if one.value == value)
+        return bool(self.weights) and value in self.values and not self.resting_weight(value)
+
+    def shares(self, replicas: Mapping[str, int] | None = None) -> dict[str, Fraction]:
+        """The share of clients that each answered value gets. Under latency routing, that of its `replicas`, or an equal one."""
+        parts = {value: Fraction(self.weight_of(value) if self.weights else 1) for value in self.answered}
+        if self.routing is Routing.LATENCY and replicas and any(replicas.get(value) for value in parts):
+            parts = {value: Fraction(replicas.get(value, 0)) for value in parts}
+        return {value: part / sum(parts.values()) for value, part in parts.items()}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -138,6 +208,16 @@ class RecordChange:
     after: RecordSet
 
 
+def changes_members(change: RecordChange) -> str:
+    """How a change of a steered name does more than switch the members of clusters; "" if it does not (I14)."""
+    before, after = change.before, change.after
+    if before is None or (before.values, before.members) != (after.values, after.members):
+        return "its members would be created, changed or deleted"
+    foreign = (one.value for one in after.members if one.foreign)
+    touched = [value for value in foreign if before.weight_of(value) != after.weight_of(value)]
+    return f"{touched[0]} leads to no cluster, and would be switched" if touched else ""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneChange:
     """One atomic update of one application's names in one zone, fence included (compare-and-swap).
@@ -160,7 +240,7 @@ class ServerAnswer:
 
     `lag_s`: delay between the confirmed change and its first appearance there, if a run measured it. `pending`: the
     provider has accepted the change and is still applying it. `delegated`: clients are sent to this server although
-    the policy does not list it.
+    the policy does not list it. `lost`: the provider has accepted the change, and no longer has it.
     """
 
     server: str
@@ -171,6 +251,7 @@ class ServerAnswer:
     lag_s: float | None = later(None)
     pending: bool = later(False)
     delegated: bool = later(False)
+    lost: bool = later(False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -203,8 +284,8 @@ class ZoneCapabilities:
     `atomic_bytes`: what one atomic change surely holds, the fence aside: of values, old and new, or, where it is one DNS
     `message`, of its records on the wire.
     `weights`: weighted record sets, of at most `weight_max` a value. `health_checked`: records that the provider itself
-    takes out by a check of its own (`prepare`). `alias`: records that follow a resource of the provider: read, never
-    written. `minimum_ttl` in seconds. `values_max`, `weighted_max`: values of one plain and of one weighted record set, 0
+    takes out by a check of its own (`prepare`). `steers`: it has routing records, which `steer` switches
+    off and on. `minimum_ttl` in seconds. `values_max`, `weighted_max`: values of one plain and of one weighted record set, 0
     where only the atomic change bounds them; `raisable`: a project may have a quota of its own instead.
     """
 
@@ -222,7 +303,7 @@ class ZoneCapabilities:
     raisable: bool = False
     weight_max: int = 0
     health_checked: bool = False
-    alias: bool = False
+    steers: bool = False
     serial: bool = True
 
     @property
@@ -245,12 +326,10 @@ class Quota:
         return max(0, self.limit - self.used)
 
 
-_TYPES = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
-
 CAPABILITIES = {
     "rfc2136": ZoneCapabilities(
         provider="rfc2136",
-        record_types=_TYPES,
+        record_types=WIRE_TYPES,
         required=("primary", "tsigKeyFile"),
         weights=False,  # duplicate records collapse: there is nothing to weigh
         atomic_names=500,
@@ -260,7 +339,7 @@ CAPABILITIES = {
     ),
     "route53": ZoneCapabilities(
         provider="route53",
-        record_types=_TYPES,
+        record_types=WIRE_TYPES,
         required=("hostedZone",),
         optional=("profile", "prepare", "credentialsFile", "endpoint", "requestsPerSecond"),
         weights=True,
@@ -270,12 +349,12 @@ CAPABILITIES = {
         values_max=400,
         weighted_max=100,
         health_checked=True,
-        alias=True,
+        steers=True,
         serial=False,
     ),
     "clouddns": ZoneCapabilities(
         provider="clouddns",
-        record_types=_TYPES,
+        record_types=WIRE_TYPES,
         required=("project", "managedZone"),
         optional=("credentialsFile", "endpoint", "requestsPerSecond"),
         weights=True,
@@ -285,6 +364,7 @@ CAPABILITIES = {
         values_max=100,
         weighted_max=100,
         raisable=True,
+        steers=True,
     ),
 }
 """The table of DNS providers. The schema, the checks of a policy, the planner and `dnszones.open_zone` all read it."""

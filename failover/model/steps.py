@@ -7,8 +7,9 @@ from typing import ClassVar, TypeAlias, TypeGuard, assert_never
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
 from failover.model.objects import ObjectAction, ObjectRef
-from failover.model.policy import ZONE_PATIENCE_S, WorkloadRef
+from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
+from failover.model.zones import ZONE_PATIENCE_S
 
 
 class Phase(StrEnum):

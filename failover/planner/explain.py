@@ -153,11 +153,11 @@ def _last_serving(plan: Plan, policy: Policy) -> list[str]:
     for record in plan.after_records():
         clusters = {
             owner[(record.record_type, value)]
-            for value in record.values
+            for value in record.answered
             if (record.record_type, value) in owner
         }
         if len(clusters) == 1:
-            sentences.append(f"{record.name} {record.record_type} is then served by {min(clusters)} alone")
+            sentences.append(f"{record.label} is then served by {min(clusters)} alone")
     return sentences
 
 

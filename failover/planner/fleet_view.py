@@ -368,7 +368,7 @@ def in_window(application: Application, name: str) -> Application:
 def published_values(
     entries: Iterable[ClusterEntry],
 ) -> dict[tuple[RecordType, ClusterName], tuple[str, ...]]:
-    """Values that DNS publishes for each cluster, by record type, in canonical form."""
+    """Values that DNS publishes for each cluster, by record type, in canonical form. A member's value is its cluster's name."""
     values: dict[tuple[RecordType, ClusterName], tuple[str, ...]] = {}
     for entry in entries:
         hostname = (entry.hostname,) if entry.hostname else ()
@@ -379,4 +379,5 @@ def published_values(
         ):
             canonical = [canonical_value(record_type, value) for value in raw] if raw else ()
             values[(record_type, entry.name)] = tuple(canonical)
+        values[(RecordType.STEERED, entry.name)] = (entry.name,)
     return values

@@ -9,6 +9,7 @@ from failover.model.policy import Application, PlacementRule, Workload, Workload
 from failover.model.reasons import Refusal
 from failover.model.resources import Resources
 from failover.planner.fleet_view import FleetView
+from failover.planner.records.switching import standby_clusters
 from failover.planner.stuck import Stuck, replicas_in, sentences, stuck_in
 from failover.planner.targets import broken_there, preference
 from failover.planner.unpublished import clusters_without_traffic
@@ -16,7 +17,7 @@ from failover.planner.unpublished import clusters_without_traffic
 Targets = dict[ClusterName, Refusal | None]
 
 GROUPS = 10
-"""Groups that a policy may have. Less healthy clusters come after all groups of healthy ones."""
+"""Groups that a policy may have. Less healthy clusters, and standbys of a DNS name, come after all groups of the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -225,6 +226,8 @@ def candidates(
 ) -> dict[ClusterName, tuple[PlacementRule, WorkloadState]]:
     """Clusters of the workload's placement that may take replicas. Adds a note for each that may not."""
     found: dict[ClusterName, tuple[PlacementRule, WorkloadState]] = {}
+    moves_away = fleet.unplanned or fleet.request.run_kind is RunKind.DRAIN
+    standbys = standby_clusters(fleet, application) if moves_away else frozenset()
     for rule in sorted(workload.placement, key=lambda rule: rule.cluster):
         if rule.cluster in fleet.sources:
             continue
@@ -240,7 +243,7 @@ def candidates(
             remedy = why or "the object does not exist there; create it with 0 replicas"
             notes[f"{rule.cluster} cannot take {workload.ref}: {remedy}"] = None
             continue
-        later = preference(fleet, rule.cluster) * GROUPS
+        later = (preference(fleet, rule.cluster) + (rule.cluster in standbys)) * GROUPS
         found[rule.cluster] = (replace(rule, group=rule.group + later) if later else rule, state)
     return found
 

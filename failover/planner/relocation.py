@@ -1,9 +1,10 @@
 """Plans one application's part of an evacuation, a steering or a drain, or says why it is left out."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from failover.model.ids import ClusterName
+from failover.model.owned_names import moved_by_others
 from failover.model.plan import ApplicationPlan, Placement, RunKind
 from failover.model.policy import Application, OnShortage, Writers
 from failover.model.reasons import Refusal
@@ -15,6 +16,7 @@ from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
 from failover.planner.records.record_changes import Traffic, plan_traffic
+from failover.planner.records.switching import standby_clusters
 from failover.planner.step_order import StepOrder, running_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.targets import broken_there, only_unasked
@@ -72,6 +74,13 @@ def plan_relocation(
     new_nodes = [placed.on_new_nodes.get(case.key, {}) for case in cases]
     left_out = held_back[0] if held_back and not steps else None
     notes = [*(note for move in moves for note in move.notes), *traffic.notes]
+    if (
+        left_out is None
+        and steps
+        and not application.dns
+        and fleet.request.run_kind is not RunKind.PREPARATION
+    ):
+        notes.append(moved_by_others(application.name))
     if left_out is None:
         notes += (*_warnings(fleet, application, moving), *order.notes(), *new_nodes_note(new_nodes))
     placements = tuple(placement for move in moves for placement in move.placements)
@@ -344,7 +353,32 @@ def _traffic(
         return bool(rows) and all(rows)
 
     added = frozenset(addition.cluster for move in moves for addition in move.additions)
-    return plan_traffic(fleet, application, added, takes_traffic)
+    standbys = standby_clusters(fleet, application)
+
+    def carry(clusters: Collection[ClusterName]) -> bool:
+        return bool(clusters) and all(
+            _carry(fleet, move, clusters, standbys, application.floor) for move in moves if not move.single
+        )
+
+    return plan_traffic(fleet, application, added, takes_traffic, carry)
+
+
+def _carry(
+    fleet: FleetView,
+    move: Move,
+    clusters: Collection[ClusterName],
+    standbys: Collection[ClusterName],
+    floor: int,
+) -> bool:
+    """Whether these clusters end with the floor of the replicas that clients had. The standbys' own ones served none."""
+    ref, rows = move.workload.ref, move.placements
+    idle = sum(
+        row.before - fleet.prepared(row.cluster, ref)
+        for row in rows
+        if row.cluster in standbys and row.cluster not in clusters
+    )
+    needed = max(0, move.loss.demand - idle) * floor
+    return sum(row.after for row in rows if row.cluster in clusters) * 100 >= needed
 
 
 def _holds_no_replica(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:

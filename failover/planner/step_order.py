@@ -318,7 +318,9 @@ class StepOrder:
         gaining = {
             owner
             for _, change in self.traffic.changes
-            for value in set(change.after.values).difference(change.before.values if change.before else ())
+            for value in set(change.after.answered).difference(
+                change.before.answered if change.before else ()
+            )
             for owner in self.fleet.owners.get((change.after.record_type, value), ())
         }
         return [(name, ref, 1) for name, ref, _ in self._unready() if ref in needed and name in gaining]

@@ -24,6 +24,7 @@ from failover.planner.placement.engine import problem as joint
 from failover.planner.planning import free_room
 from failover.planner.targets import target_refusals
 from failover.planner.together.surveying import Surveyed, survey
+from failover.planner.unmoved_names import UnmovedName, unmoved_names
 from failover.planner.witnesses import (
     BlindVantages,
     Witnesses,
@@ -72,13 +73,17 @@ class LossOutcome:
     """Replicas of workloads that run in each cluster; they are not replaced, and not among `lost`."""
     need_new_nodes: tuple[ApplicationName, ...] = ()
     """Applications whose survival relies on nodes that clusters add."""
+    names: tuple[UnmovedName, ...] = ()
+    """DNS names that would keep clients at the lost clusters, or might."""
 
     @property
     def survives(self) -> bool | None:
         """Everything is placed again without a person's help and without shedding; None if unknown."""
         if self.unplaced or self.shed or self.waiting or not self.witnessed:
             return False
-        return None if self.unseen else True
+        if any(one.certain for one in self.names):
+            return False
+        return None if self.unseen or self.names else True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -134,11 +139,14 @@ def survivability(
         asked += [two for two in combinations([item[0] for item in asked], 2) if two[0].kind is two[1].kind]
     unknown = tuple(f"{refusal.sentence}" for refusal in targets.values() if refusal is not None)
     if not cases:
-        outcomes = [_nothing_runs(item) for item in asked]
+        outcomes = [_with_names(fleet, _nothing_runs(item)) for item in asked]
         return Survivability(outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses)
     free, losses = free_room(fleet, ()), [_loss(item, policy) for item in asked]
     found = survey(fleet, cases, free, targets, losses)
-    outcomes = [_outcome(fleet, item, one, cases, blind) for item, one in zip(asked, found, strict=True)]
+    outcomes = [
+        _with_names(fleet, _outcome(fleet, item, one, cases, blind))
+        for item, one in zip(asked, found, strict=True)
+    ]
     if any(entry.assumed_free for entry in policy.fleet.clusters):
         with free.existing_nodes_only():
             without = survey(fleet, cases, free, targets, losses)
@@ -148,6 +156,24 @@ def survivability(
         ]
     return Survivability(
         outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses, idle=tuple(_idle(fleet))
+    )
+
+
+def _with_names(fleet: FleetView, outcome: LossOutcome) -> LossOutcome:
+    """The outcome with the names that might not be moved, and the promises that these break or put in doubt."""
+    lost = {entry.name for domain in outcome.domains for entry in fleet.policy.fleet.clusters_in(domain)}
+    whole = any(domain.kind in (DomainKind.PROVIDER, DomainKind.REGION) for domain in outcome.domains)
+    names = tuple(unmoved_names(fleet, lost, whole_region=whole))
+    if not names:
+        return outcome
+    promised = [one.name for one in fleet.policy.applications if promises(one, outcome.domains)]
+    broken = {*outcome.broken, *(one.application for one in names if one.certain)}
+    unshown = {*outcome.unshown, *(one.application for one in names)} - broken
+    return replace(
+        outcome,
+        names=names,
+        broken=tuple(name for name in promised if name in broken),
+        unshown=tuple(name for name in promised if name in unshown),
     )
 
 

@@ -11,18 +11,24 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.owned_names import not_adopted
 from failover.model.plan import ApplicationPlan, Plan, RunKind
-from failover.model.policy import Application, DNSName
+from failover.model.policy import Application
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep
+from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
+from failover.planner.intended.members import intended_set, switched_off_again
 from failover.planner.intended.names import duties_of, intended_values
 from failover.planner.records.record_changes import (
     current_set,
     is_ours,
     record_set,
+    switches,
+    unwritable,
     values_of,
+    with_policy_ttl,
     zone_unreadable,
 )
+from failover.planner.records.switching import cluster_values, with_weights, without
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import Builder
 
@@ -74,19 +80,24 @@ def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
             found
             for name in names
             if (found := current_set(fleet, name)) is not None
+            and not (name.steered or found.unwritable)
             and (again or not is_ours(fleet, application.name, name))
         ]
+        unadopted = tuple(filter(None, (_why_not_adopted(fleet, application, name) for name in names)))
+        if not held and unadopted:
+            refused = [one for name in names if (one := unwritable(fleet, application.name, name))]
+            return _Part(plan=replace(part, notes=unadopted, left_out=refused[0] if refused else None))
         if fence is not None and not held:
             return _Part(
                 plan=replace(part, notes=(f"its names in zone {zone} are adopted already: {fence.text}",))
             )
         changes = tuple(RecordChange(before=item, after=item) for item in held)
-        return _steps(fleet, part, zone, changes, "adopts existing names unchanged", ())
+        return _steps(fleet, part, zone, changes, "adopts existing names unchanged", unadopted)
     changes, notes = _repairs(
         fleet, application, [name for name in names if is_ours(fleet, application.name, name)]
     )
     strange = [
-        f"{absolute_name(name.name)} {name.record_type}"
+        name.label
         for name in names
         if not is_ours(fleet, application.name, name) and _repairs(fleet, application, [name])[0]
     ]
@@ -98,21 +109,50 @@ def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
     return _steps(fleet, part, zone, changes, "restores the intended content", tuple(notes))
 
 
+def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) -> str:
+    refusal = unwritable(fleet, application.name, name)
+    if refusal is not None:
+        return refusal.sentence
+    return f"{name.label} is steered: it stays its owner's, and needs no adoption" if name.steered else ""
+
+
 def _repairs(
     fleet: FleetView, application: Application, names: Sequence[DNSName]
 ) -> tuple[tuple[RecordChange, ...], list[str]]:
     changes, notes = [], []
     for name in names:
         held, wanted = current_set(fleet, name), _decided(fleet, name)
-        if fleet.request.by_person or (wanted is not None and not wanted.same_data(held)):
+        if refusal := unwritable(fleet, application.name, name):
+            notes.append(refusal.sentence)
+            continue
+        if held is not None and switches(name, held):
+            wanted = _switched(fleet, application, name, held, wanted)
+        elif fleet.request.members_only:
+            continue
+        elif fleet.request.by_person or (wanted is not None and not wanted.same_data(held)):
             wanted = _as_intended(fleet, application, name, wanted)
         if wanted is None:
             notes.append(
-                f"{absolute_name(name.name)} {name.record_type}: no run wrote it, no other provider has it and no cluster is known to serve it, so its wanted content is unknown"
+                f"{name.label}: no run wrote it, no other provider has it and no cluster is known to serve it, so its wanted content is unknown"
             )
         elif not wanted.same_data(held):
             changes.append(RecordChange(before=held, after=wanted))
     return tuple(changes), notes
+
+
+def _switched(
+    fleet: FleetView, application: Application, name: DNSName, held: RecordSet, written: RecordSet | None
+) -> RecordSet:
+    """The owner's weights stay. Values of a name with `weights: true` that somebody added or deleted are put right."""
+    duties, after = duties_of(fleet, application), held
+    if not (name.steered or fleet.request.members_only or written is None or not written.weights):
+        for value in set(written.values) - set(held.values):
+            after = with_weights(after, {value: written.weight_of(value)}, written.resting_weight(value))
+        after = without(after, set(cluster_values(fleet, held)) - set(written.values))
+    after = switched_off_again(fleet, application, after, duties)
+    if fleet.request.by_person:
+        after = intended_set(fleet, application, name, after, duties)
+    return after if fleet.request.members_only else with_policy_ttl(name, after)
 
 
 def _as_intended(
@@ -121,6 +161,8 @@ def _as_intended(
     """The intended content, starting from the written one."""
     key = (name.zone, absolute_name(name.name), name.record_type.value)
     as_written = replace(fleet, record_sets={} if written is None else {key: written})
+    if written is not None and switches(name, written):
+        return intended_set(as_written, application, name, written, duties_of(fleet, application))
     values = intended_values(as_written, name, duties_of(fleet, application))
     return written if values == values_of(name, written) else record_set(name, values)
 
@@ -176,6 +218,7 @@ def _leaving(fleet: FleetView, steps: Sequence[ChangeRecordsStep]) -> tuple[Clus
                 continue
             kind = change.after.record_type
             gone = set(change.before.answered) - set(change.after.answered)
+            gone -= {value for value in gone if change.before.is_standby(value)}
             for value in gone:
                 found.update(fleet.owners.get((kind, value), ()))
     return tuple(sorted(found))

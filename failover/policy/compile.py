@@ -23,31 +23,26 @@ from failover.model.notifier import Notifier, NotifierType
 from failover.model.objective import Objective
 from failover.model.observation import ProbeKind, Reference
 from failover.model.policy import (
-    ZONE_PATIENCE_BESIDE_S,
-    ZONE_PATIENCE_S,
     Application,
     ClusterAccess,
     ClusterEntry,
     DataProbe,
-    DNSName,
     FenceMode,
     Fleet,
     Mode,
-    NameServer,
     OnShortage,
     Policy,
     Profile,
-    Publish,
     Timing,
     TrafficOrder,
     VantageEntry,
     WorkloadRef,
-    Zone,
 )
 from failover.model.records import RecordType
 from failover.model.replicas import ReplicaMode
 from failover.model.schedule import JobKind, Schedule
 from failover.model.user import Role, User
+from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZONE_PATIENCE_S, DNSName, NameServer, Publish, Zone
 from failover.policy.documents import (
     ApplicationDocument,
     DNSDocument,
@@ -333,17 +328,26 @@ def zones_of(one: DNSDocument) -> list[str]:
     return [*([one.zone] if one.zone is not None else []), *one.zones]
 
 
+def identifiers_of(one: DNSDocument) -> Mapping[str, str]:
+    """The set identifiers that `steer` names, by cluster."""
+    return one.steer if isinstance(one.steer, dict) else {}
+
+
 def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
     """The record set at each provider: each is changed, fenced and read back by itself."""
     return [
         DNSName(
             name=absolute_name(one.name),
             zone=ZoneName(zone),
-            record_type=RecordType(one.type),
+            record_type=RecordType.STEERED if one.steer else RecordType(one.type),
             ttl=int(one.ttl),
             publish=Publish(one.publish),
             clusters=tuple(ClusterName(name) for name in one.clusters) or placed,
             weighted=one.weights,
+            identifiers=tuple(
+                sorted((ClusterName(name), text) for name, text in identifiers_of(one).items())
+            ),
+            create_only=one.external_dns is not None,
         )
         for zone in zones_of(one)
     ]

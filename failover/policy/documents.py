@@ -10,6 +10,7 @@ from failover.policy.fields import (
     Line,
     Name,
     PublishedName,
+    Steer,
     Words,
 )
 from failover.policy.fleet_document import Amounts, ClusterSpec, FleetSpec, Labels, Probe
@@ -158,6 +159,16 @@ class DNSDocument(Document):
     clusters: list[Name] = Field(
         [],
         description="Clusters that may be published, in order of preference. Default: those of the placements.",
+    )
+    steer: Steer = Field(
+        False,
+        description="The name has its owner's routing records, one member for each cluster, and failover only switches "
+        "them off and on. `true` finds a cluster's member by its endpoint; `{CLUSTER: SET-IDENTIFIER}` names the members. "
+        "Not with `type`, `ttl`, `publish` or `weights`.",
+    )
+    external_dns: Literal["create-only"] | None = Field(
+        None,
+        description="The external-dns that has marked this name runs with `--policy=create-only`, so it undoes no change.",
     )
 
 

@@ -8,7 +8,15 @@ from collections.abc import Iterable
 from decimal import ROUND_CEILING, Decimal, InvalidOperation
 from typing import Annotated, Any
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, WithJsonSchema
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    PlainValidator,
+    WithJsonSchema,
+)
 from pydantic.alias_generators import to_camel
 
 
@@ -206,3 +214,27 @@ HostName = Annotated[str, AfterValidator(_hostname)]
 AddressOrName = Annotated[str, AfterValidator(_address_or_name)]
 PublishedName = Annotated[str, AfterValidator(_published_name)]
 Port = Annotated[int, Field(ge=1, le=65535)]
+
+
+def _steer(value: object) -> bool | dict[str, str]:
+    if isinstance(value, bool):
+        return value
+    if not isinstance(value, dict) or not value:
+        raise ValueError(
+            "must be true, or map each cluster to its set identifier, such as {north-1: eu-west-1}"
+        )
+    for cluster, identifier in value.items():
+        if not isinstance(identifier, str) or not identifier:
+            raise ValueError(
+                f"the set identifier of {str(cluster)[:63]} must be a text; write a number in quotes"
+            )
+    return {_line(str(cluster)): _line(identifier) for cluster, identifier in value.items()}
+
+
+Steer = Annotated[
+    bool | dict[str, str],
+    PlainValidator(_steer),
+    WithJsonSchema(
+        {"anyOf": [{"type": "boolean"}, {"type": "object", "additionalProperties": {"type": "string"}}]}
+    ),
+]

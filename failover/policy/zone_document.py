@@ -31,7 +31,9 @@ class ZoneSpec(Document):
         None, description="`rfc2136`, required: the server that takes updates."
     )
     authoritative: list[NameServerDocument] = Field(
-        min_length=1, description="Authoritative servers of the zone. Each is read back after a change."
+        [],
+        description="Authoritative servers of the zone. Each is read back after a change. Required, except in a private "
+        "zone of `route53` or `clouddns`.",
     )
     tsig_key_file: Line = Field("", description="`rfc2136`, required: BIND key file with mode 0600.")
     hosted_zone: Line = Field("", max_length=64, description="`route53`, required: id of the hosted zone.")

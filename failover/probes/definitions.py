@@ -1,12 +1,13 @@
 """Builds the list of probes that every vantage sends, from the policy. It holds no secrets."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Protocol
 
 from failover.model.endpoints import is_reachable
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import ProbeDefinition, ProbeKind, Signal
-from failover.model.policy import ClusterEntry, DataProbe, Policy
+from failover.model.policy import Application, ClusterEntry, DataProbe, Policy
 
 READYZ_PATH = "/readyz"
 
@@ -27,12 +28,16 @@ class ApiServerLike(Protocol):
 
 
 def build_definitions(
-    policy: Policy, api_servers: Mapping[ClusterName, ApiServerLike], read_ca: Callable[[str], str]
+    policy: Policy,
+    api_servers: Mapping[ClusterName, ApiServerLike],
+    read_ca: Callable[[str], str],
+    targets: Mapping[Subject, tuple[str, ...]] | None = None,
 ) -> tuple[ProbeDefinition, ...]:
     """Every probe of the fleet: D and C of each cluster, and D of each application with a probe of its own.
 
     `read_ca(path)` returns the PEM text of a CA bundle ("" for ""). A cluster whose API server is unknown gets no C
-    probe: its control plane is then unknown, and never down.
+    probe: its control plane is then unknown, and never down. `targets`: where an application's probe asks if `steer` names
+    its members; it is not sent while that is unknown.
     """
     found: list[ProbeDefinition] = []
     for entry in policy.fleet.clusters:
@@ -45,6 +50,8 @@ def build_definitions(
         for application in policy.applications:
             if application.data_probe is not None and entry.name in application.clusters:
                 own = _data_probe(policy, entry, application.data_probe, application.name, read_ca)
+                if own is not None and any(entry.name in dict(name.identifiers) for name in application.dns):
+                    own = _at(own, application, (targets or {}).get(own.subject, ()))
                 if own is not None:
                     found.append(own)
     return tuple(found)
@@ -76,6 +83,23 @@ def _data_probe(
         ca_pem=read_ca(probe.ca_file),
         interval_s=timing.interval_s,
         timeout_s=timing.timeout_s,
+    )
+
+
+def _at(
+    definition: ProbeDefinition, application: Application, targets: tuple[str, ...]
+) -> ProbeDefinition | None:
+    """The probe of an application at its own load balancer, which knows it by its name."""
+    probe, name = application.data_probe, next(one.name for one in application.dns if one.identifiers)
+    if not targets or probe is None:
+        return None
+    server_name = probe.server_name or name.rstrip(".").replace("*", "probe")
+    return replace(
+        definition,
+        address=targets[0],
+        more_addresses=targets[1:],
+        server_name=server_name,
+        host=probe.host or server_name,
     )
 
 

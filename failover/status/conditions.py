@@ -28,6 +28,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_fleet.of_slow_clusters(status),
         *of_applications.of_set_back(status, found),
         *of_applications.of_differences(status, found),
+        *of_applications.of_clients(status),
         *of_fleet.of_blind_spots(status),
         *of_automation.of_notifiers(status),
         *of_fleet.of_alerts(status, found),

@@ -197,7 +197,9 @@ class Record(TypedDict):
     zone: str
     known: bool
     values: list[str]
-    weights: NotRequired[list[int]]
+    weights: NotRequired[list[float]]
+    shares: NotRequired[dict[str, int]]
+    standbys: NotRequired[list[str]]
     ttl: int | None
 
 
@@ -291,6 +293,7 @@ class Zone(TypedDict):
     drift: NotRequired[list[str]]
     warnings: NotRequired[list[str]]
     unprobed: NotRequired[list[str]]
+    fallbacks: NotRequired[list[Details]]
     credentials_expire: NotRequired[str | None]
     quotas: NotRequired[list[Details]]
     servers: list[Server]

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from failover.model.text import capitalised
+from failover.model.text import capitalised, some
 from failover.status.condition import Condition, Rank
 from failover.status.document import Status
 from failover.status.outages import reachable
@@ -26,7 +26,13 @@ def headline_of(status: Status, conditions: Sequence[Condition]) -> tuple[str, s
     word, moved = WORDS.get(rank, "WARNING"), _moved([one for one in ranked if one.rank is Rank.MOVED])
     if rank is Rank.OUTAGE:
         return word, _outage([one for one in ranked if one.rank is rank])
-    well = f"clients are served. {moved}" if moved else _well(status)
+    unsteered = some(one.subject for one in conditions if one.code == "no-names")
+    served = (
+        f"the replicas of {unsteered} have moved, and something else has to move the clients"
+        if unsteered
+        else "clients are served"
+    )
+    well = f"{served}. {moved}" if moved else _well(status)
     if word == "OK":
         return word, well
     if rank is Rank.PAUSED:

@@ -4,6 +4,7 @@ import math
 import re
 from collections.abc import Iterator
 
+from failover.model.owned_names import moved_by_others
 from failover.model.text import capitalised, counted
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Application, Difference, Status
@@ -16,7 +17,8 @@ FAILING_S = 20.0
 """How long a published cluster may be without a ready replica before that pages: a restart is over sooner."""
 ANSWERS_LOSS = frozenset({"preparation", "steering", "evacuation"})
 DIFFERENCES_SHOWN = 5
-_FIRST_CLAUSE_ENDS = re.compile(r"; |\. (?!(?:A|AAAA|CNAME) )")
+PAGING = ("name-deleted", "member-on")
+_FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z]|(?:A|AAAA|CNAME) )")
 """A DNS name ends with a dot too."""
 
 
@@ -56,13 +58,46 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
         yield Condition(
             code=one["code"],
             subject=one["subject"],
-            severity=PAGE if one["code"] == "name-deleted" else WARN,
+            severity=PAGE if one["code"] in PAGING else WARN,
             sentence=f"{one['sentence']}.{more}",
             since=one["since"],
             commands=(one["command"],),
             shown=Shown.TASK if number <= DIFFERENCES_SHOWN else Shown.NOWHERE,
             rank=Rank.OUTAGE if one["code"] == "name-deleted" else Rank.DIFFERENCE,
             summary=_FIRST_CLAUSE_ENDS.split(one["sentence"])[0],
+        )
+
+
+def of_clients(status: Status) -> Iterator[Condition]:
+    """Clients that go where failover did not send them: to a member that is off, or by means that it does not know."""
+    places = [
+        (record["name"], place)
+        for item in status["applications"]
+        for record in item["records"]
+        for place in item["clusters"]
+    ]
+    for zone in status["zones"]:
+        for one in zone.get("fallbacks", ()):
+            there = [
+                place for name, place in places if (name, place["cluster"]) == (one["name"], one["cluster"])
+            ]
+            fails = any(not place["serves"] or place["ready"] == 0 for place in there)
+            summary = f"{one['name']} is still answered with {one['cluster']}"
+            yield Condition(
+                code="still-answered",
+                subject=f"{zone['name']}/{one['name']}/{one['cluster']}",
+                severity=PAGE if fails else WARN,
+                sentence=f"{one['sentence']}. No run stops replicas there meanwhile. See to the health checks and load balancers of the other members.",
+                shown=Shown.TASK,
+                rank=Rank.OUTAGE if fails else Rank.DIFFERENCE,
+                summary=summary,
+            )
+    unnamed = {item["name"] for item in status["applications"] if not item["records"]}
+    for name in sorted(
+        unnamed.intersection(one for move in status.get("moves", ()) for one in move["applications"])
+    ):
+        yield Condition(
+            code="no-names", subject=name, severity=INFO, sentence=moved_by_others(name), shown=Shown.NOTE
         )
 
 

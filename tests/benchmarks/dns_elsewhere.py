@@ -9,8 +9,8 @@ from multiprocessing.connection import Connection
 from typing import Any
 
 from failover.dnszones import open_zone
-from failover.model.policy import Zone
 from failover.model.ports import DNSZone
+from failover.model.zones import Zone
 from tests.benchmarks.dns_places import place
 
 START_S = 60.0

@@ -14,9 +14,10 @@ from failover.model.errors import Unavailable
 from failover.model.ids import ApplicationName, ZoneName
 from failover.model.journal import RunState
 from failover.model.plan import RunKind
-from failover.model.policy import ZONE_PATIENCE_BESIDE_S, NameServer, Policy
+from failover.model.policy import Policy
 from failover.model.records import CAPABILITIES, Quota, RecordSet, RecordType, ZoneCapabilities
 from failover.model.verdict import VerdictKind
+from failover.model.zones import ZONE_PATIENCE_BESIDE_S, NameServer
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.policies import NAME, WEB, policy
 from tests.support.twin_fleet import TwinFleet

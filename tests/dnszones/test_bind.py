@@ -14,7 +14,7 @@ import pytest
 
 from failover.lab.nameserver import new_key
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
-from failover.model.policy import NameServer
+from failover.model.zones import NameServer
 
 from .worlds import (
     APEX,

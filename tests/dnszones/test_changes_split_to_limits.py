@@ -16,8 +16,8 @@ from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.rfc2136.update_message import build_update
 from failover.model.ids import ApplicationName
 from failover.model.parts import in_parts
-from failover.model.policy import NameServer, Zone
 from failover.model.records import CAPABILITIES, RecordChange, RecordSet, RecordType, ZoneChange
+from failover.model.zones import NameServer, Zone
 
 from .worlds import APEX, ZONE, Writer
 

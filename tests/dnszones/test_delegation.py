@@ -9,8 +9,8 @@ import pytest
 from failover.dnszones.readback.delegation import compare_addresses, servers_of
 from failover.dnszones.readback.resolvers import resolver_answers
 from failover.lab.nameserver import NameServer, empty_zone
-from failover.model.policy import NameServer as Server
-from failover.model.policy import Zone
+from failover.model.zones import NameServer as Server
+from failover.model.zones import Zone
 
 from .worlds import APEX, ZONE, CloudDNSWorld, LabWorld, Route53World, record
 

@@ -9,8 +9,8 @@ import pytest
 from failover.dnszones.readback import authoritative
 from failover.dnszones.readback.authoritative import verify_server
 from failover.lab.nameserver import NameServer, empty_zone
-from failover.model.policy import NameServer as Server
 from failover.model.records import ServerAnswer
+from failover.model.zones import NameServer as Server
 
 from .worlds import APEX, record
 

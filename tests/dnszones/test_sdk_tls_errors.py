@@ -19,7 +19,7 @@ from failover.dnszones.clouddns import google_errors
 from failover.dnszones.route53 import aws_errors
 from failover.lab.certificates import write_certificates
 from failover.model.errors import OutcomeUnknown, Unavailable
-from failover.model.policy import NameServer, Zone
+from failover.model.zones import NameServer, Zone
 
 from .worlds import APEX, ZONE, Writer, record
 

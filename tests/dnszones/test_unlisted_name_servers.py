@@ -16,9 +16,10 @@ from failover.dnszones.readback.delegated_servers import FOUND_FOR_S, DelegatedS
 from failover.dnszones.readback.delegation import _glue, servers_of
 from failover.lab.nameserver import NameServer, empty_zone
 from failover.model.ids import ZoneName
-from failover.model.policy import Fleet, Policy, Zone
-from failover.model.policy import NameServer as Server
+from failover.model.policy import Fleet, Policy
 from failover.model.records import RecordSet, ServerAnswer, Verification
+from failover.model.zones import NameServer as Server
+from failover.model.zones import Zone
 
 from .worlds import (
     APEX,

@@ -35,11 +35,11 @@ from failover.lab.twins.zone import TwinZone, ZoneWorld
 from failover.model.errors import OutcomeUnknown
 from failover.model.ids import ApplicationName, Epoch, IntentId, ZoneName
 from failover.model.permit import Permit
-from failover.model.policy import NameServer as Server
-from failover.model.policy import Zone
 from failover.model.ports import DNSZone
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange
 from failover.model.time import Now
+from failover.model.zones import NameServer as Server
+from failover.model.zones import Zone
 from tests.servers.bind import BindPair
 from tests.servers.pairs import Pair
 

@@ -33,11 +33,11 @@ from failover.model.journal import (
 from failover.model.observation import Signal
 from failover.model.permit import Permit
 from failover.model.plan import Placement, Plan, RunKind
-from failover.model.policy import DNSName, Publish
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, RecordSet, RecordType
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep
 from failover.model.verdict import Freeze, SignalState, VerdictKind, Vote, WarmUp
+from failover.model.zones import DNSName, Publish
 from tests.execution.minimal_shell import TinyShell
 from tests.execution.test_crash_properties import DATABASE, with_single_writer, world_of
 from tests.execution.worlds import (

@@ -24,9 +24,10 @@ from failover.model.journal import (
     RunState,
     StepDone,
 )
-from failover.model.policy import NameServer, Policy
+from failover.model.policy import Policy
 from failover.model.records import ServerAnswer
 from failover.model.steps import ChangeRecordsStep
+from failover.model.zones import NameServer
 from tests.execution.test_crash_properties import STORIES, shell, world_of
 from tests.execution.test_step_gate import PLAN, run_with
 from tests.execution.worlds import WALL, journal, policy

@@ -25,23 +25,20 @@ from failover.model.plan_request import PlanRequest
 from failover.model.policy import (
     Application,
     ClusterEntry,
-    DNSName,
     Fleet,
-    NameServer,
     OnShortage,
     PlacementRule,
     Policy,
-    Publish,
     VantageEntry,
     Workload,
     WorkloadRef,
     Writers,
-    Zone,
 )
 from failover.model.records import RecordSet, RecordType, ZoneState
 from failover.model.snapshot import Cordon, Displacement, Holdings, Needed, Reservation, Snapshot
 from failover.model.time import Now
 from failover.model.verdict import Judgement, SignalState, SignalView, Verdict, VerdictKind
+from failover.model.zones import DNSName, NameServer, Publish, Zone
 from failover.planner import plan
 from failover.planner.intended.holdings import RunEffects, fold_holdings
 

@@ -6,9 +6,10 @@ from fractions import Fraction
 import pytest
 
 from failover.model.ids import VantageName
-from failover.model.policy import OnShortage, Publish
+from failover.model.policy import OnShortage
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind, Vote, VoteView
+from failover.model.zones import Publish
 from failover.planner.harm import ready_before_clients_move
 from tests.planner.fleet import (
     World,

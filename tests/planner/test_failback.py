@@ -7,10 +7,10 @@ import pytest
 
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Publish
 from failover.model.records import RecordType
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitStep
 from failover.model.verdict import VerdictKind
+from failover.model.zones import Publish
 from tests.planner.fleet import (
     NORTH,
     WEST,

@@ -11,10 +11,11 @@ import pytest
 from failover.model.codec import to_plain
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import OnShortage, Publish, TrafficOrder
+from failover.model.policy import OnShortage, TrafficOrder
 from failover.model.records import RecordType
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step, WaitReadyStep, WaitStep
 from failover.model.verdict import VerdictKind
+from failover.model.zones import Publish
 from tests.planner import stories
 from tests.planner.fleet import (
     World,

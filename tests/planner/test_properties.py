@@ -11,9 +11,10 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import Demand, WorkloadState
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import OnShortage, PlacementRule, Publish, TrafficOrder
+from failover.model.policy import OnShortage, PlacementRule, TrafficOrder
 from failover.model.steps import ChangeRecordsStep, ScaleStep
 from failover.model.verdict import VerdictKind
+from failover.model.zones import Publish
 from failover.planner import check_assumptions, plan
 from tests.planner.fleet import (
     World,

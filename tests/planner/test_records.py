@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 
 from failover.model.plan import RunKind
-from failover.model.policy import OnShortage, Publish
+from failover.model.policy import OnShortage
 from failover.model.records import RecordType
 from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
+from failover.model.zones import Publish
 from tests.planner.fleet import (
     World,
     address,

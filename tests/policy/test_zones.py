@@ -7,7 +7,8 @@ import pytest
 import yaml
 
 from failover.model.errors import PolicyError
-from failover.model.policy import ZONE_PATIENCE_BESIDE_S, ZONE_PATIENCE_S, Policy
+from failover.model.policy import Policy
+from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZONE_PATIENCE_S
 from failover.policy import load
 
 POLICIES = Path(__file__).parents[2] / "policies"

@@ -15,11 +15,9 @@ from failover.model.ids import (
 from failover.model.policy import (
     Application,
     ClusterEntry,
-    DNSName,
     FenceMode,
     Fleet,
     Mode,
-    NameServer,
     OnShortage,
     PlacementRule,
     Policy,
@@ -28,9 +26,9 @@ from failover.model.policy import (
     VantageEntry,
     Workload,
     WorkloadRef,
-    Zone,
 )
 from failover.model.records import RecordType
+from failover.model.zones import DNSName, NameServer, Zone
 
 REGIONS = ("north", "south", "west")
 WEB = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")

@@ -20,6 +20,7 @@ from failover.cli.app import (
 from failover.cli.commands.move_factory import mover
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
+from failover.model.ids import ZoneName
 
 ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="As the policy names it.")]
 Zones = Annotated[list[str] | None, typer.Argument(metavar="[ZONE]...", help="All where none is named.")]
@@ -114,10 +115,13 @@ def dns_prepare(
 
     From then on Route 53 itself leaves out an endpoint that fails its check, also while its API is down.
     """
+    from failover.cli.policy_source import policy_of
     from failover.cli.prepare_checks import prepare_checks
     from failover.cli.run_plan import NOTHING_CHANGED, move
 
     created = prepare_checks(place_of(state, policies), zone, yes=yes)
+    if not policy_of(place_of(state, policies)).policy.zone(ZoneName(zone)).prepare:
+        return
     render.print_message(
         "Next, the health checks are attached to the weighted records. Addresses and weights stay the same, "
         "so a plan shows these names as adopted unchanged."

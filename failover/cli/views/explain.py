@@ -13,6 +13,7 @@ from failover.status.document import Application, Cluster, Place, Refusal, Statu
 from failover.status.of_automation import paused_by
 from failover.status.of_fleet import of_zones
 from failover.status.outages import domains_of
+from failover.status.records import answers_of
 from failover.status.times import is_current, seconds_of
 from failover.status.waiting import waiting_in
 
@@ -245,7 +246,7 @@ def _application(status: Status, item: Application) -> None:
     if "placement" in item:  # a controller of an earlier version says nothing of it
         _placement(item["placement"])
     for record in item["records"]:
-        values = ", ".join(record["values"]) if record["known"] else "unknown (the zone cannot be read)"
+        values = ", ".join(answers_of(record)) if record["known"] else "unknown (the zone cannot be read)"
         held = with_age(status, values, inspected=True)
         render.paragraph(f"{record['name']} {record['type']} {record['ttl'] or ''} -> {held}", indent="  ")
     for fence in item["fences"]:

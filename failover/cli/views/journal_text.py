@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover.cli.views.object_names import object_name
+from failover.model.records import label_of
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -120,14 +121,18 @@ def record_change(change: Row) -> str:
     """`shop.example. A: 192.0.2.1, 192.0.2.2 -> 192.0.2.2`, each value with its weight where it has one."""
     before = _values(change["before"]) if change["before"] else "(none)"
     after = change["after"]
-    return f"{after['name']} {after['record_type']}: {before} -> {_values(after)}"
+    return f"{label_of(after['name'], after['record_type'])}: {before} -> {_values(after)}"
 
 
 def _values(held: Row) -> str:
     weights = held.get("weights") or ()
     if not weights:
         return ", ".join(held["values"])
-    return ", ".join(f"{value} (weight {w})" for value, w in zip(held["values"], weights, strict=True))
+    if held.get("routing", "weighted") != "weighted":
+        return ", ".join(
+            f"{value} ({'on' if w else 'off'})" for value, w in zip(held["values"], weights, strict=True)
+        )
+    return ", ".join(f"{value} (weight {w:g})" for value, w in zip(held["values"], weights, strict=True))
 
 
 def overriding(rules: Sequence[str]) -> str:

@@ -8,6 +8,7 @@ from typing import Any
 from failover.cli import clock, render
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.ages import age
+from failover.model.records import label_of
 from failover.model.text import without_name
 from failover.status.condition import Condition, Rank, Shown
 from failover.status.conditions import conditions_of
@@ -15,6 +16,7 @@ from failover.status.document import Cluster, Run, Schedule, Status
 from failover.status.headline import headline_of
 from failover.status.of_automation import because, stale_sentence
 from failover.status.outages import NOT_SERVING, OPEN, Outage, domains_of, how_it_ended, outages, reachable
+from failover.status.records import answers_of
 from failover.status.times import inspected_at, is_current
 
 NOTES_SHOWN = 4
@@ -248,8 +250,12 @@ def _applications(status: Status, *, wide: bool) -> Table:
         counts = f"{item['ready']}/{item['wanted']}{UNKNOWN_PART if item.get('unread') else ''}"
         ready = Coloured(counts, Colour.GREEN if whole else Colour.RED)
         for record in item["records"] or (None,):
-            name = f"{record['name']} {record['type']}" if record else "-"
-            values = (", ".join(record["values"]) if record["known"] else "unknown") if record else "-"
+            name = label_of(record["name"], record["type"]) if record else "-"
+            values = (
+                (", ".join(answers_of(record)) if record["known"] else "unknown")
+                if record
+                else "not moved by failover"
+            )
             row = [item["name"], item["mode"], *old, ready, name]
             if wide:
                 row += [

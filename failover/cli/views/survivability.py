@@ -61,7 +61,8 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
         render.paragraph(f"! could not be read lately, so the figures may be too low: {', '.join(unseen)}")
     if waits := sorted({name for item in found["outcomes"] for name in item["waits"]}):
         render.paragraph(f"! single writers, which only an operator moves: {', '.join(waits)}")
-    for sentence in _capacity(found["outcomes"]):
+    names = dict.fromkeys(one for item in found["outcomes"] for one in item.get("names", ()))
+    for sentence in (*names, *_capacity(found["outcomes"])):
         render.paragraph(f"! {sentence}")
     for sentence in (*found.get("unseen_losses", ()), *found.get("needed_vantages", ())):
         render.paragraph(f"! {sentence}")
@@ -73,8 +74,8 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
         )
     for item in found["unshown"]:
         render.paragraph(
-            f"! {item['application']} may not survive the loss of {item['domain']}, as the policy promises: "
-            "a cluster could not be read lately"
+            f"! {item['application']} may not survive the loss of {item['domain']}, as the policy promises"
+            + ("" if names else ": a cluster could not be read lately")
         )
     for item in found.get("idle", ()):
         promise = ", so its promise to survive a loss means nothing" if item["promised"] else ""

@@ -1,6 +1,7 @@
 """Shows what `validate`, `rbac` and `vantage-token` find or make."""
 
 import os
+import textwrap
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -62,6 +63,8 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
         for item in problems:
             word = "warning: " if item["warning"] else ""
             render.paragraph(f"{word}{item['target']}: {without_name(item['sentence'], item['target'])}")
+            if snippet := item.get("snippet"):
+                render.block(textwrap.indent(snippet, "    "))
         if live and all(item["warning"] for item in problems):
             render.line(
                 "live: every cluster grants the rights that a failover needs, and every zone accepts updates"

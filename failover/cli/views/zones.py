@@ -4,6 +4,7 @@ On the controller's machine it asks the providers itself, and needs no controlle
 """
 
 import asyncio
+import textwrap
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
@@ -71,6 +72,8 @@ def show_status(place: Place, zones: Sequence[str], output: render.Format) -> in
             for item in row["problems"]:
                 word = "warning: " if item["warning"] else ""
                 render.paragraph(f"{row['zone']}: {word}{without_name(item['sentence'], row['zone'])}")
+                if snippet := item.get("snippet"):
+                    render.block(textwrap.indent(snippet, "    "))
             for sentence in (*row["drift"], *row["differs"]):
                 render.paragraph(f"{row['zone']}: {sentence}")
             if row["unread"]:
@@ -219,4 +222,6 @@ def _values_with_weights(held: dict[str, Any] | None) -> list[str]:
     weights = held.get("weights")
     if not weights:
         return list(held["values"])
+    if held.get("routing", "weighted") != "weighted":
+        weights = ["on" if weight else "off" for weight in weights]
     return [f"{value} ({weight})" for value, weight in zip(held["values"], weights, strict=True)]

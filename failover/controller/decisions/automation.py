@@ -89,6 +89,8 @@ class AutomationLoop:
             decisions.append(partial(self._end_preparations, *ended))
         elif not cases and (zone := self._drift_repairer().due()) is not None:
             decisions.append(partial(self._repair_zone, zone))
+        if (zone := self._drift_repairer().members_due()) is not None:
+            decisions.append(partial(self._repair_zone, zone, members_only=True))
         if owed := self._catch_up_planner().due():
             decisions.append(partial(self._catch_up_cluster, owed))
         if decisions:
@@ -134,14 +136,17 @@ class AutomationLoop:
             self._repairer = DriftRepairer(self.context)
         return self._repairer
 
-    async def _repair_zone(self, zone: ZoneName) -> None:
+    async def _repair_zone(self, zone: ZoneName, *, members_only: bool = False) -> None:
         try:
-            found = await self._drift_repairer().plan(zone)
+            found = await self._drift_repairer().plan(zone, members_only=members_only)
             if found is not None:
                 plan, cited = found
-                await open_run(
-                    self.context, plan, actor=AUTOMATION, reason="the zone says repair: true", cited=cited
+                reason = (
+                    "somebody switched a member on during an open move"
+                    if members_only
+                    else "the zone says repair: true"
                 )
+                await open_run(self.context, plan, actor=AUTOMATION, reason=reason, cited=cited)
         except StoreError as error:
             self.context.refusals[f"zone/{zone}"] = (refuse("journal", str(error)),)
         except Refused:

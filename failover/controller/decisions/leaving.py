@@ -41,7 +41,7 @@ def _published(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
                 yield f"zone {name.zone} cannot be read, so {absolute_name(name.name)} may still send clients there"
                 continue
             if cluster in clusters_behind(fleet, name):
-                yield f"{absolute_name(name.name)} {name.record_type} sends clients there: `failover drain {cluster}` moves them away"
+                yield f"{name.label} sends clients there: `failover drain {cluster}` moves them away"
 
 
 def _runs_only_there(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:

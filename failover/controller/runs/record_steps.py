@@ -32,6 +32,7 @@ from failover.model.journal import (
     StepProgress,
     fence_of,
 )
+from failover.model.members import Fallback
 from failover.model.owned_names import not_adopted
 from failover.model.ports import DNSZone
 from failover.model.reasons import Refusal
@@ -47,7 +48,7 @@ from failover.model.records import (
 )
 from failover.model.steps import ChangeRecordsStep
 
-VERIFY_EVERY_S = 0.1
+VERIFY_EVERY_S, ANSWERED_EVERY_S = 0.1, 1.0
 VERIFY_DEADLINE_S = 120.0
 OFFER_AGAIN_AFTER_S = 90.0
 """Providers serve a change within a minute. One that takes longer may never complete (this happens when the provider itself fails
@@ -250,12 +251,20 @@ class RecordSteps:
         now = context.now().wall
         answers = self._timed(run, step, answers, (now - progress.since).total_seconds())
         verification = Verification(zone=step.zone, servers=answers, checked_at=now)
-        if verification.effective:
+        fallbacks = await self._fallbacks(run, step) if verification.effective else ()
+        answered = [one.sentence for one in fallbacks if not one.unknown]
+        if verification.effective and not answered:
             self._lags.pop((run.id, step.id), None)
             note = f"acked={progress.since.isoformat()}"
+            unknown = tuple(
+                ServerAnswer(
+                    server="members", answered=False, matches=False, detail=one.sentence, delegated=True
+                )
+                for one in fallbacks
+            )
+            verification = replace(verification, servers=(*answers, *unknown))
             await context.append([(run.id, StepDone(step=step.id, note=note, verification=verification))])
-            if verification.silent:
-                silent = ", ".join(verification.silent)
+            if silent := ", ".join(item.server for item in answers if not item.answered):
                 listed = any(not item.answered and not item.delegated for item in answers)
                 tell = context.notice if listed else context.emit_event
                 tell("dns.silent", f"zone {step.zone}: no answer from {silent}", run=run.id)
@@ -264,11 +273,44 @@ class RecordSteps:
         pending = any(item.pending for item in answers)
         if pending and waited > OFFER_AGAIN_AFTER_S and not _made_again(progress):
             await self._make_again(run, step, zone, waited)
+        elif any(item.lost for item in answers) and waited <= VERIFY_DEADLINE_S:
+            await self._make_anew(run, step, zone)
         elif waited > VERIFY_DEADLINE_S:
-            refusal = _not_served(step, answers, waited, pending=pending)
+            refusal = (
+                refuse("still-answered", answered[0], *answered)
+                if answered
+                else _not_served(step, answers, waited, pending=pending)
+            )
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
         else:
+            await context.ports.clock.sleep(ANSWERED_EVERY_S if answered else VERIFY_EVERY_S)
+
+    async def _fallbacks(self, run: Run, step: ChangeRecordsStep) -> tuple[Fallback, ...]:
+        """The members that the step has switched off, and with which name servers still answer, or may."""
+        left = {
+            (one.after.name, value)
+            for one in step.changes
+            if one.after.steered and one.before is not None
+            for value in set(one.before.answered) - set(one.after.answered)
+        }
+        if not left or "still-answered" in run.plan.overrides:
+            return ()
+        found = await self._context.observed.fallbacks.ask(step.zone, [one.after for one in step.changes])
+        return tuple(one for one in found if (one.name, one.cluster) in left)
+
+    async def _make_anew(self, run: Run, step: ChangeRecordsStep, zone: DNSZone) -> None:
+        """Send a change again that the provider accepted and has lost, if the records still are as the plan saw them."""
+        context, state = self._context, await self._read(run, step, zone)
+        if state is None:
+            return
+        if stale := _stale(step, state):
+            await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
+        elif _as_intended(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
             await context.ports.clock.sleep(VERIFY_EVERY_S)
+        else:
+            sentence = f"zone {step.zone}: the provider accepted the change and has lost it; it is sent again"
+            context.emit_event("dns.lost", sentence, target=step.zone, run=run.id)
+            await self._change(run, step, state)
 
     async def _make_again(self, run: Run, step: ChangeRecordsStep, zone: DNSZone, waited_s: float) -> None:
         """Send a change again that the provider accepted long ago and still has not completed."""
@@ -366,14 +408,18 @@ def _stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
         found = state.find(*_key(change))
         if change.after.same_data(found):
             continue
-        if _data(change.before) != _data(found):
+        if _data(change.before) != _data(found) or _switches(change.before) != _switches(found):
             return refuse(
                 "stale-plan",
-                f"{change.after.name} {change.after.record_type} changed since the plan was made",
+                f"{change.after.label} changed since the plan was made",
                 f"plan saw {', '.join(_data(change.before)) or 'nothing'}",
                 f"now {', '.join(_data(found)) or 'nothing'}",
             )
     return None
+
+
+def _switches(held: RecordSet | None) -> tuple[object, ...]:
+    return (held.members, held.resting) if held is not None else ((), ())
 
 
 def _data(held: RecordSet | None) -> tuple[str, ...]:

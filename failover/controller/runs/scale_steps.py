@@ -3,7 +3,9 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
+from failover.controller.runs.answered_members import still_answered
 from failover.controller.runs.apply_changes import apply_changes, done, settled
 from failover.controller.runs.kubernetes_events import EventWriter
 from failover.controller.runs.raise_fence import FenceRaiser
@@ -99,8 +101,10 @@ class ScaleSteps:
 
     async def _scale_down(self, run: Run, wanted: Sequence[tuple[ScaleStep, ScaleChange]]) -> None:
         """Scale down one application, once the replicas that stay have been read. Others do not wait for that reading."""
-        readiness = await self._reader.before_removal(run, [step for step, _ in wanted])
-        await self._apply(run, wanted, len(wanted), readiness)
+        steps = [step for step, _ in wanted]
+        answered = await still_answered(self._context, steps[0].application, steps[0].cluster)
+        readiness = await self._reader.before_removal(run, steps)
+        await self._apply(run, wanted, len(wanted), replace(readiness, answered=answered))
 
     def _report_errors(
         self, run: Run, ended: Iterable[tuple[Sequence[tuple[ScaleStep, ScaleChange]], BaseException | None]]

@@ -126,7 +126,4 @@ def _result_of(error: TargetError) -> EffectResult:
 
 
 def _records_text(change: RecordsChange) -> str:
-    return "; ".join(
-        f"{item.after.name} {item.after.record_type} {','.join(item.after.values)}"
-        for item in change.change.changes
-    )
+    return "; ".join(f"{item.after.label} {','.join(item.after.answered)}" for item in change.change.changes)

@@ -12,6 +12,7 @@ from functools import partial
 from typing import TypeVar
 
 from failover.controller.ports import Ports
+from failover.controller.state.fallbacks import Fallbacks
 from failover.controller.state.quotas import quota_event
 from failover.dnszones.rate_budget import urgently
 from failover.model.dns_names import absolute_name
@@ -101,12 +102,14 @@ class ObservedFleet:
         """Where the latest reading of an application's objects failed."""
         self._changed_at: dict[ZoneName, float] = {}
         self.servers: dict[ZoneName, tuple[ServerAnswer, ...]] = {}
+        self.fallbacks = Fallbacks(ports)
         self.identities: dict[ClusterName, str] = {}
         """The identity of each cluster: the UID of its kube-system namespace when it was first read. Saved."""
         self.identity_mismatches: dict[ClusterName, str] = {}
         """Clusters whose kubeconfig now reaches another cluster, with its UID. Their data is ignored, and nothing is changed there."""
         self.on_inventory: Callable[[Policy], None] = lambda policy: None
         self.on_identity_mismatch: Callable[[ClusterName, str], None] = lambda cluster, sentence: None
+        self.on_zone: Callable[[], None] = lambda: None
         self.on_server: Callable[[ZoneName, ServerAnswer], None] = lambda zone, answer: None
         self.owned_names: Callable[[], Iterable[OwnedName]] = frozenset
         self.on_lost_changes: Callable[[str], None] = lambda sentence: None
@@ -283,6 +286,8 @@ class ObservedFleet:
         while True:
             await self.read_zone(policy, name)
             await self._ask_servers(name)
+            if (state := self.zones.get(name)) is not None:
+                await self.fallbacks.ask(name, state.record_sets)
             await self._ask_health(policy, name)
             await self._ports.clock.sleep(interval * self._ports.random.uniform(0.9, 1.1))
 
@@ -314,6 +319,7 @@ class ObservedFleet:
         known = self.zones.get(name)
         if known is None or known.read_mono <= state.read_mono:  # two readings may end in the other order
             self.zones[name] = state
+            self.on_zone()
         return state
 
     def zones_changed(self, names: Iterable[ZoneName]) -> None:

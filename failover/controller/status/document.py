@@ -17,6 +17,7 @@ from failover.controller.status.not_returned import not_returned
 from failover.controller.status.placement import placement_of, survives_row
 from failover.controller.status.prepared import preparation_rows, without_prepared
 from failover.controller.status.published import published_clusters
+from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import run_row
 from failover.controller.status.unserved import Unserved
 from failover.controller.status.waiting import rollout_rows, waiting_rows
@@ -31,12 +32,13 @@ from failover.model.ids import ApplicationName, ClusterName, Subject, VantageNam
 from failover.model.inventory import WorkloadState
 from failover.model.journal import Run, RunState
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Application, Mode, Policy, VantageEntry, WorkloadRef, Zone
+from failover.model.policy import Application, Mode, Policy, VantageEntry, WorkloadRef
 from failover.model.reasons import Problem, Refusal
 from failover.model.snapshot import Displacement, PreparedReplicas
 from failover.model.steps import ScaleStep
 from failover.model.time import Now
 from failover.model.verdict import Alert, Judgement, Verdict
+from failover.model.zones import Zone
 from failover.status import document as rows
 
 STATUS_KEY = "status"
@@ -338,9 +340,7 @@ def _application(
         "ready": ready,
         "wanted": wanted,
         "clusters": clusters,
-        "records": [
-            _record(item.name, item.record_type.value, item.zone, observed) for item in application.dns
-        ],
+        "records": [record_row(application, item, observed, moves.prepared) for item in application.dns],
         "fences": _fences(application.name, observed),
         "unread": [
             name for name in application.clusters if observed.unread(name, application.workloads_at(name))
@@ -381,22 +381,6 @@ def _ready_and_needed(name: ApplicationName, clusters: Sequence[rows.Place], mov
         return ready, wanted
     needed = next(part.demand for part in run.plan.applications if part.application == name)
     return ready, max(needed, wanted) if run.state is RunState.PARTIAL else needed or wanted
-
-
-def _record(name: str, record_type: str, zone: str, observed: ObservedFleet) -> rows.Record:
-    state = next((state for key, state in observed.zones.items() if key == zone), None)
-    found = (
-        next((item for item in state.record_sets if item.key == (name, record_type)), None) if state else None
-    )
-    return {
-        "name": name,
-        "type": record_type,
-        "zone": zone,
-        "known": state is not None,
-        "values": list(found.values) if found else [],
-        "weights": list(found.weights) if found else [],
-        "ttl": found.ttl if found else None,
-    }
 
 
 def _fences(application: ApplicationName, observed: ObservedFleet) -> list[dict[str, Any]]:
@@ -445,6 +429,10 @@ def _zone(
         "error": error,
         "serial": state.serial if state else None,
         "drift": list(drift),
+        "fallbacks": [
+            {"name": one.name, "cluster": one.cluster, "sentence": one.sentence}
+            for one in observed.fallbacks.known(zone.name, state.record_sets if state else ())
+        ],
         "warnings": list(dict.fromkeys((*warnings, *ends, *observed.zone_warnings.get(zone.name, ())))),
         "credentials_expire": zone.credentials_expire or None,
         "quotas": [quota_row(item) for item in observed.zone_quotas.get(zone.name, ())],

@@ -12,7 +12,7 @@ from failover.planner.fleet_view import published_values
 def published_clusters(
     policy: Policy, intended: Iterable[RecordSet], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ApplicationName, frozenset[ClusterName]]:
-    """By what runs wrote last (`intended`), else by the zone. A name of which neither is known may give every cluster that it has."""
+    """By what runs wrote last (`intended`), else by the zone, which alone knows an owner's weights. A name of which neither is known may give every cluster that it has."""
     written = {item.key: item for item in intended}
     values = published_values(policy.fleet.clusters)
     return {item.name: _published(item, written, values, zones) for item in policy.applications}
@@ -28,11 +28,12 @@ def _published(
     for name in application.dns:
         key = (absolute_name(name.name), name.record_type.value)
         zone = zones.get(name.zone)
-        held = written.get(key) or (zone.find(key[0], name.record_type) if zone is not None else None)
+        read = zone.find(key[0], name.record_type) if zone is not None else None
+        held = read if read is not None and read.has_owners_weights else written.get(key) or read
         if held is None and zone is None:
             found.update(name.clusters)
         elif held is not None:
-            given = {canonical_value(name.record_type, value) for value in held.values}
+            given = {canonical_value(name.record_type, value) for value in held.answered}
             found.update(
                 item for item in name.clusters if given.intersection(values.get((name.record_type, item), ()))
             )

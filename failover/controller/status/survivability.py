@@ -66,6 +66,7 @@ def _outcome(item: LossOutcome) -> dict[str, Any]:
         "broken": list(item.broken),
         "capacity_lost": item.capacity_lost,
         "need_new_nodes": list(item.need_new_nodes),
+        "names": [one.sentence for one in item.names],
     }
 
 
@@ -79,16 +80,18 @@ def _promises(found: Survivability) -> str:
         return f"promises are broken: {_told(found.broken, 'would not survive the loss of')}"
     if found.unshown:
         told = _told(found.unshown, "may not survive the loss of")
-        return f"promises may be broken: {told}; {', '.join(_unseen(found))} could not be read lately"
+        return f"promises may be broken: {told}; {_doubts(found)}"
     if idle := [f"{item.workload} of {item.application}" for item in found.idle if item.promised]:
         return f"promises cannot be kept: {', '.join(idle[:PROMISES_TOLD])} runs in no cluster"
     lost = [str(item.domains[0]) for item in found.outcomes if item.survives is False]
     unknown = [str(item.domains[0]) for item in found.outcomes if item.survives is None]
     told = f"; the loss of {', '.join(unknown[:DOMAINS_TOLD])} is unknown" if unknown else ""
+    if stuck := [one.sentence for item in found.outcomes for one in item.names if one.certain]:
+        return f"every promise holds; clients would not be moved after the loss of {', '.join(lost[:DOMAINS_TOLD])}: {stuck[0]}"
     if lost:
         return f"every promise holds; replicas would be missing after the loss of {', '.join(lost[:DOMAINS_TOLD])}{told}"
     if unknown:
-        return f"every promise holds{told}: {', '.join(_unseen(found))} could not be read lately"
+        return f"every promise holds{told}: {_doubts(found)}"
     return f"any one of {len(found.outcomes)} domains can be lost without missing replicas"
 
 
@@ -98,8 +101,10 @@ def _told(promises: Sequence[tuple[ApplicationName, Domain]], verb: str) -> str:
     return told + (f"; and {more} more" if more > 0 else "")
 
 
-def _unseen(found: Survivability) -> list[str]:
-    return sorted({str(name) for item in found.outcomes for name in item.unseen})
+def _doubts(found: Survivability) -> str:
+    unseen = sorted({str(name) for item in found.outcomes for name in item.unseen})
+    names = [one.sentence for item in found.outcomes for one in item.names if not one.certain]
+    return "; ".join([*([f"{', '.join(unseen)} could not be read lately"] if unseen else []), *names[:1]])
 
 
 def event_of(found: Survivability, at: datetime) -> TelemetryEvent:

@@ -14,8 +14,9 @@ from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ZoneName
 from failover.model.journal import Run
 from failover.model.owned_names import not_adopted
-from failover.model.policy import DNSName, Policy
+from failover.model.policy import Policy
 from failover.model.records import OwnedName, RecordChange, RecordSet, ZoneState
+from failover.model.zones import DNSName
 from failover.planner.fleet_view import published_values
 
 DRIFT_EVERY_S = 20.0
@@ -50,16 +51,25 @@ def drifted(
 
 
 def _of(name: DNSName, held: RecordSet | None, intended: RecordSet | None) -> Iterator[str]:
-    """How one record set differs from the last one that a run wrote, and from the policy's TTL."""
-    what = f"{absolute_name(name.name)} {name.record_type}"
-    if intended is not None and (
-        held is None or (held.values, held.weights) != (intended.values, intended.weights)
-    ):
+    """How one record set differs from the last one that a run wrote, and from the policy's TTL. A steered name is its owner's."""
+    if name.steered or (held is not None and held.unwritable):
+        return
+    what = name.label
+    if intended is not None and (held is None or _is_edited(name, held, intended)):
         yield (
             f"{what} holds {_held(held)}, but the last run wrote {_held(intended)}: somebody edited it, or the provider missed the change"
         )
     if held is not None and held.ttl != name.ttl:
         yield f"{what} has a TTL of {held.ttl} s, not {name.ttl} s: clients hold the old answer for that long"
+
+
+def _is_edited(name: DNSName, held: RecordSet, written: RecordSet) -> bool:
+    """Weights are the owner's to set, but for those that a run has changed."""
+    if held.values != written.values or bool(held.weights) != bool(written.weights):
+        return True
+    return name.weighted and any(
+        held.weight_of(one.value) != written.weight_of(one.value) for one in written.resting
+    )
 
 
 def record_warnings(
@@ -87,6 +97,7 @@ def _unadopted(
                 for name in application.dns
                 if name.zone == zone.name
                 and (item := state.find(absolute_name(name.name), name.record_type)) is not None
+                and not item.unwritable
             ]
             fence = state.fence(application.name)
             if strange := not_ours(held, zone.name, application.name, fence, owned):
@@ -103,10 +114,10 @@ def _of_no_cluster(policy: Policy, zones: Mapping[ZoneName, ZoneState]) -> dict[
         for name in application.dns:
             state = zones.get(name.zone)
             held = state.find(absolute_name(name.name), name.record_type) if state is not None else None
-            for value in held.values if held is not None else ():
+            for value in held.answered if held is not None and not held.unwritable else ():
                 if canonical_value(name.record_type, value) not in known:
                     sentence = (
-                        f"{absolute_name(name.name)} {name.record_type} holds {value}, which belongs to no cluster of the policy: "
+                        f"{name.label} holds {value}, which belongs to no cluster of the policy: "
                         "no probe checks whether it serves"
                     )
                     found[name.zone] = (*found.get(name.zone, ()), sentence)
@@ -120,13 +131,13 @@ def unprobed_names(
     known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     adopts = policy.zone(zone).adopt
     return [
-        f"{held.name} {name.record_type}"
+        held.label
         for application in policy.applications
         for name in application.dns
         if state is not None and name.zone == zone
         if (held := state.find(absolute_name(name.name), name.record_type)) is not None
-        if adopts or (zone, application.name, *held.key) in owned
-        if not known.issuperset(canonical_value(name.record_type, value) for value in held.values)
+        if not held.unwritable and (adopts or name.steered or (zone, application.name, *held.key) in owned)
+        if not known.issuperset(canonical_value(name.record_type, value) for value in held.answered)
     ]
 
 

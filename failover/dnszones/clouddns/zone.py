@@ -7,17 +7,24 @@ every change a compare-and-swap.
 
 import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from copy import deepcopy
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_wide_records
 from failover.dnszones.clouddns.google_errors import TokenAnswer, known_errors, no_credentials, translate
+from failover.dnszones.http.api_readback import Progress
+from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.last_check import CONNECT_MAX_S
 from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
-from failover.dnszones.http.zone import MALFORMED, RECORD_SETS, Delta, ProviderZone
+from failover.dnszones.http.zone import MALFORMED, RECORD_SETS, ProviderZone
+from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.wire.names import absolute_name
+from failover.model.dns_names import canonical_value
 from failover.model.errors import LocalFault, Rejected, TargetError, Unavailable
-from failover.model.records import Quota, RecordSet, ZoneChange
+from failover.model.members import Routing
+from failover.model.records import WIRE_TYPES, Quota, RecordSet, ZoneChange
 from failover.secret_files import read_private_file
 
 ADDITIONS_MAX, DELETIONS_MAX, SIZE_MAX = 1_000, 1_000, 100_000
@@ -25,6 +32,7 @@ ADDITIONS_MAX, DELETIONS_MAX, SIZE_MAX = 1_000, 1_000, 100_000
 
 PAGE = 1_000
 PAGES_MAX = 200
+BY_PLACE = "routed by geography, where Cloud DNS cannot switch a member off"
 
 
 class CloudDNSZone(ProviderZone):
@@ -134,21 +142,30 @@ class CloudDNSZone(ProviderZone):
 
     # -- changing ------------------------------------------------------------------------------------------------------
 
-    def _objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
+    def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
+        """Weighted items that exist keep their order."""
         plain = {"name": record_set.name, "type": record_set.record_type.value, "ttl": record_set.ttl}
         if not record_set.weights:
             return ({**plain, "rrdatas": list(record_set.values)},)
-        items = [
-            {"weight": float(weight), "rrdatas": [value]}
-            for value, weight in zip(record_set.values, record_set.weights, strict=True)
-        ]
+        seen = self._last_read.get(record_set.key)
+        held = [canonical_value(record_set.record_type, value) for value in (seen.values if seen else ())]
+        values = dict.fromkeys(value for value in (*held, *record_set.values) if value in record_set.values)
+        items = [{"weight": float(record_set.weight_of(value)), "rrdatas": [value]} for value in values]
         return ({**plain, "routingPolicy": {"wrr": {"items": items}}},)
 
-    def _with_values(self, held: Any, values: Sequence[str]) -> Any:
+    def with_values(self, held: Any, values: Sequence[str]) -> Any:
         return {**held, "rrdatas": list(values)}
 
-    def _fence_object(self, name: str, text: str, ttl: int) -> Any:
-        return {"name": name, "type": "TXT", "ttl": ttl, "rrdatas": [text]}
+    def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
+        return {"name": name, "type": "TXT", "ttl": ttl, "rrdatas": list(values)}
+
+    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+        """All members of a type are items of one object."""
+        after = deepcopy(held.raw[0])
+        for item, one in zip(after["routingPolicy"]["wrr"]["items"], held.routed, strict=True):
+            if records.get(one.key, one).weight != one.weight:
+                item["weight"] = float(records[one.key].weight)
+        return Delta(deletions=held.raw, additions=(after,))
 
     async def _read_limits(self) -> None:
         if not self._quota:
@@ -191,8 +208,9 @@ class CloudDNSZone(ProviderZone):
             )
         return str(answer["id"])
 
-    def _is_settled(self, change: str) -> bool:
-        return bool(self._ask("GET", f"{self._zone_path}/changes/{change}").get("status") == "done")
+    def _progress(self, change: str) -> Progress:
+        done = self._ask("GET", f"{self._zone_path}/changes/{change}").get("status") == "done"
+        return Progress.SETTLED if done else Progress.PENDING
 
     def _read_quota(self) -> None:
         found = self._ask("GET", "").get("quota", {})
@@ -218,8 +236,7 @@ class CloudDNSZone(ProviderZone):
                 f"not {self._apex}",
                 target=self.name,
             )
-        if found.get("visibility") == "private":
-            raise self._private(self.entry.hosted_zone, "`managedZone`")
+        self.private = found.get("visibility") == "private"
         said = []
         try:
             self._read_quota()
@@ -231,7 +248,7 @@ class CloudDNSZone(ProviderZone):
         )
         if able <= self.capabilities.atomic_names:
             said.append(f"the project's quota allows only {able} record sets in one change")
-        return tuple(found.get("nameServers", ())), tuple(said)
+        return () if self.private else tuple(found.get("nameServers", ())), tuple(said)
 
 
 def _values(item: Mapping[str, Any]) -> Iterator[str]:
@@ -243,23 +260,56 @@ def _values(item: Mapping[str, Any]) -> Iterator[str]:
 def _records(item: Mapping[str, Any]) -> ProviderRecords:
     name, kind, ttl = absolute_name(str(item["name"])).to_text(), str(item["type"]), int(item.get("ttl", 0))
     raw = ({key: value for key, value in item.items() if key != "signatureRrdatas"},)
+    routed = tuple(_routed(item, kind, ttl))
+    found = partial(
+        ProviderRecords, name=name, kind=kind, ttl=ttl, raw=raw, routed=routed if kind in WIRE_TYPES else ()
+    )
     policy = item.get("routingPolicy")
     if policy is None:
-        return ProviderRecords(name=name, kind=kind, ttl=ttl, values=tuple(item.get("rrdatas", ())), raw=raw)
+        return found(values=tuple(item.get("rrdatas", ())))
     items = policy.get("wrr", {}).get("items", [])
-    weights = [float(one.get("weight", 0)) for one in items]
+    values = tuple(value for one in items for value in one.get("rrdatas", ()))
     simple = all(len(one.get("rrdatas", ())) == 1 and "healthCheckedTargets" not in one for one in items)
-    if not items or not simple or any(weight != int(weight) for weight in weights):
-        word = next((word for word in ("geo", "primaryBackup", "wrr") if word in policy), "another")
-        return ProviderRecords(name=name, kind=kind, ttl=ttl, values=(f"{word} routing policy",), raw=raw)
-    return ProviderRecords(
-        name=name,
-        kind=kind,
-        ttl=ttl,
-        values=tuple(one["rrdatas"][0] for one in items),
-        weights=tuple(int(weight) for weight in weights),
-        raw=raw,
-    )
+    if not items or not simple or len(set(values)) < len(values) or any(one.weight % 1 for one in routed):
+        word = next((word for word in ("geo", "primaryBackup", "wrr") if word in policy), "other")
+        return found(values=(f"{word} routing policy",), described=True)
+    return found(values=values, weights=tuple(int(one.weight) for one in routed))
+
+
+def _routed(item: Mapping[str, Any], kind: str, ttl: int) -> Iterator[RoutingRecord]:
+    """An item of a routing policy has no identifier: its addresses stand for one."""
+    record, policy = partial(RoutingRecord, record_type=kind, ttl=ttl), item.get("routingPolicy")
+    if policy is None:
+        yield record(identifier="", targets=tuple(item.get("rrdatas", ())))
+    elif items := policy.get("wrr", {}).get("items"):
+        for one in items:
+            yield record(
+                identifier=",".join(_targets(one)),
+                targets=_targets(one),
+                routing=Routing.WEIGHTED,
+                weight=float(one.get("weight", 0)),
+                watches_target="healthCheckedTargets" in one,
+            )
+    else:
+        backup = policy.get("primaryBackup", {})
+        places = (policy.get("geo") or backup.get("backupGeoTargets", {})).get("items", [])
+        places = [
+            *places,
+            *([{"healthCheckedTargets": backup["primaryTargets"]}] if "primaryTargets" in backup else []),
+        ]
+        other = (
+            BY_PLACE
+            if "geo" in policy
+            else "a primary-backup policy, whose members cannot be switched one by one"
+        )
+        for one in places or [{}]:
+            yield record(identifier=",".join(_targets(one)), targets=_targets(one), other=other)
+
+
+def _targets(item: Mapping[str, Any]) -> tuple[str, ...]:
+    checked = item.get("healthCheckedTargets", {})
+    balancers = (one["ipAddress"] for one in checked.get("internalLoadBalancers", ()))
+    return tuple(sorted((*item.get("rrdatas", ()), *checked.get("externalEndpoints", ()), *balancers)))
 
 
 ADAPTER = CloudDNSZone

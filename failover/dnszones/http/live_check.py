@@ -6,17 +6,19 @@ from ipaddress import ip_address
 
 import dns.rdatatype
 
+from failover.dnszones.http.delta import keys_of
+from failover.dnszones.http.listing import Listed
 from failover.dnszones.http.provider_records import Key, fence_key
 from failover.dnszones.live_check import check_expiry, check_names, check_servers, right_problems
-from failover.dnszones.neighbours import Around, Records, findings
+from failover.dnszones.neighbours import Around, findings
 from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.readback.delegation import compare_name_servers
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import TargetError
 from failover.model.ids import ApplicationName
 from failover.model.inventory import RightProblem
-from failover.model.policy import Zone
 from failover.model.records import Quota, RecordSet, RecordType, ZoneState
+from failover.model.zones import Zone
 
 Read = Callable[[Sequence[RecordSet | tuple[str, str]], Sequence[ApplicationName]], Awaitable[ZoneState]]
 Describe = Callable[[], Awaitable[tuple[tuple[str, ...], tuple[str, ...]]]]
@@ -25,6 +27,7 @@ QUOTA_WARNING = 0.8
 """Share of a limit above which its use is a warning."""
 
 ADDRESSES = (RecordType.A, RecordType.AAAA)
+NO_RESOLVERS = "is private, so only its API shows a change: list a resolver of its network under `resolvers` to see what clients get"
 
 
 async def check_zone(
@@ -33,34 +36,44 @@ async def check_zone(
     *,
     read: Read,
     describe: Describe,
+    is_private: Callable[[], bool],
     quotas: Callable[[], Awaitable[tuple[Quota, ...]]],
     delegated: DelegatedServers,
-    list_all: Callable[[], Awaitable[Records]],
+    list_all: Callable[[], Awaitable[Listed]],
     locked: Callable[[Collection[Key]], Awaitable[list[str]]],
     around: Around,
 ) -> tuple[RightProblem, ...]:
     """Every problem that can be found now. Never raises TargetError."""
-    good, problems = check_names(zone, names)
-    asked = [(name.to_text(), dns.rdatatype.to_text(kind)) for name, kind in good]
+    steered = [key for key in names if key[1] == RecordType.STEERED]
+    good, problems = check_names(zone, [key for key in names if key not in steered])
+    asked = [*((name.to_text(), dns.rdatatype.to_text(kind)) for name, kind in good), *steered]
     warnings = check_expiry(zone)
     try:
         servers, said = await describe()
+        records = {key: item.values for key, item in (await list_all()).items()}
         state = await read(asked, ())
         fences = [fence_key(ApplicationName(one), absolute_name(zone.apex)) for one in around.applications]
-        problems += await locked({*asked, *fences})
-        found = findings(asked, await list_all(), around, absolute_name(zone.apex).to_text())
+        problems += await locked({*keys_of(asked), *fences})
+        found = findings(asked, records, around, absolute_name(zone.apex).to_text())
     except TargetError as error:
         return right_problems(zone, [*problems, str(error)], warnings)
     problems += [item.sentence for item in found if item.stays]
     warnings += [item.sentence for item in found if not item.stays]
     warnings += [*said, *await _check_quotas(quotas)]
-    warnings += await compare_name_servers(zone, servers, partial(_addresses_in, zone, read))
     problems += [
         f"{item.name}: remove the CNAME to {item.values[0]}; it stands in the way of other records"
         for item in state.record_sets
         if item.record_type is RecordType.CNAME and item.key not in asked
     ]
-    warnings += await check_servers(zone, delegated, None)
+    if is_private():
+        warnings += [] if zone.resolvers else [NO_RESOLVERS]
+    elif not zone.authoritative:
+        problems.append(
+            f"is public, and lists no name server to read changes back at: put the addresses of {', '.join(servers)} under `authoritative`"
+        )
+    else:
+        warnings += await compare_name_servers(zone, servers, partial(_addresses_in, zone, read))
+        warnings += await check_servers(zone, delegated, None)
     return right_problems(zone, problems, warnings)
 
 

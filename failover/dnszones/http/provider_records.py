@@ -1,7 +1,7 @@
 """The records of one name and type as a provider's API lists them, and as the rest of the program knows them."""
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 import dns.exception
@@ -12,14 +12,15 @@ import dns.rdatatype
 import dns.rrset
 
 from failover.dnszones.address_hints import HTTPS
+from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.wire.names import absolute_name, canonical_value, fence_name, fence_of
 from failover.model.errors import TargetError
 from failover.model.ids import ApplicationName
-from failover.model.records import FenceRecord, RecordSet, RecordType
+from failover.model.records import WIRE_TYPES, FenceRecord, RecordSet, RecordType
 
 Key = tuple[str, str]
 
-LISTED = frozenset({*RecordType, "TXT", HTTPS, "SVCB"})
+LISTED = frozenset({*WIRE_TYPES, "TXT", HTTPS, "SVCB", "NS"})
 """Types of records that matter: ours, fences and marks, and what else decides where clients go."""
 
 
@@ -28,8 +29,8 @@ class ProviderRecords:
     """The records of one name and type. `raw`: the provider's objects, which a deletion must repeat exactly; `values`:
     in its text.
 
-    Records that failover cannot write, such as an alias or a geographic policy, have a description as their value. It
-    matches no cluster's address, so that they are never taken for an endpoint.
+    `described`: failover cannot write such records anew, as an alias or a geographic policy, and their values are
+    descriptions. `routed`: each record as a possible member of a steered name. `named`: see `RecordSet`.
     """
 
     name: str
@@ -38,10 +39,15 @@ class ProviderRecords:
     values: tuple[str, ...]
     weights: tuple[int, ...] = ()
     raw: tuple[Any, ...] = ()
+    routed: tuple[RoutingRecord, ...] = ()
+    described: bool = False
+    named: bool = False
 
     def record_set(self) -> RecordSet:
         """The canonical record set: sorted values, each with its weight."""
         plain = RecordSet(name=self.name, record_type=RecordType(self.kind), ttl=self.ttl, values=self.values)
+        if self.described:
+            return replace(plain, values=tuple(sorted(self.values)), unwritable=self._why_unwritable())
         weights = dict(
             zip((_text(plain, index) for index in range(len(self.values))), self.weights, strict=False)
         )
@@ -52,6 +58,19 @@ class ProviderRecords:
             ttl=self.ttl,
             values=values,
             weights=tuple(weights[value] for value in values) if self.weights else (),
+            named=self.named,
+        )
+
+    def _why_unwritable(self) -> str:
+        steerable = all(one.routing for one in self.routed)
+        remedy = (
+            "write `steer: true` for it"
+            if steerable
+            else "put plain records in its place, or a weighted record for each cluster and write `steer: true`"
+        )
+        first = self.values[0]
+        return (
+            f"it is {'an' if first[0] in 'aeiou' else 'a'} {first}, which failover never replaces: {remedy}"
         )
 
     def fence(self, application: ApplicationName) -> FenceRecord:
@@ -70,16 +89,6 @@ def _text(record_set: RecordSet, index: int) -> str:
         return canonical_value(record_set, index)
     except TargetError:
         return record_set.values[index]
-
-
-def record_sets_of(listed: Mapping[Key, ProviderRecords], asked: Iterable[Key]) -> tuple[RecordSet, ...]:
-    """The existing record sets among those asked for, and each CNAME in the place of one."""
-    found: dict[Key, RecordSet] = {}
-    for name, kind in asked:
-        for key in ((name, kind), (name, RecordType.CNAME.value)):
-            if key in listed:
-                found[key] = listed[key].record_set()
-    return tuple(found[key] for key in sorted(found))
 
 
 def fences_of(

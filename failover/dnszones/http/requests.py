@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from failover.dnszones.rate_budget import AccountBudget, budget_of
 from failover.model.errors import Throttled
-from failover.model.policy import Zone
+from failover.model.zones import Zone
 
 THREADS = 4
 

@@ -9,15 +9,18 @@ import math
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import HTTPS
-from failover.dnszones.change_rules import FENCE_TTL_S, refuse_unsafe_change
+from failover.dnszones.change_rules import refuse_unsafe_change
 from failover.dnszones.conflicts import Unexplained
+from failover.dnszones.http.api_readback import ApiReadBack, Progress
+from failover.dnszones.http.delta import Delta, ProviderObjects, delta_of, keys_of
 from failover.dnszones.http.last_check import LastCheck
+from failover.dnszones.http.listing import Listed, Listing, obstacles_of, routing_records
 from failover.dnszones.http.live_check import ADDRESSES, check_zone, is_address
 from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints, hints_of
 from failover.dnszones.http.provider_records import (
@@ -25,20 +28,21 @@ from failover.dnszones.http.provider_records import (
     ProviderRecords,
     fence_key,
     fences_of,
-    record_sets_of,
 )
 from failover.dnszones.http.requests import Answer, Requests
-from failover.dnszones.neighbours import Records
 from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.authoritative import verify_server
 from failover.dnszones.readback.delegated_servers import Published
-from failover.dnszones.wire.names import absolute_name, canonical_record_set, fence_rdata, rdata_type
+from failover.dnszones.steering.members import Steering
+from failover.dnszones.steering.memory import memory_key
+from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Throttled, Unavailable
-from failover.model.fences import UNREADABLE_OWNER, fence_text
+from failover.model.fences import UNREADABLE_OWNER
 from failover.model.ids import ApplicationName
 from failover.model.inventory import RightProblem
 from failover.model.permit import Permit
-from failover.model.policy import NameServer, Zone
+from failover.model.policy import Policy
 from failover.model.records import (
     FenceRecord,
     Quota,
@@ -48,6 +52,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
+from failover.model.zones import NameServer, Zone
 
 MALFORMED = (KeyError, IndexError, TypeError, ValueError, AttributeError)
 """Errors of taking apart an answer that is valid JSON or XML but not what the API documents."""
@@ -56,6 +61,7 @@ DIRECT_MAX = 4
 """Up to so many names are read one by one. For more, the whole zone is listed, which takes fewer requests."""
 
 RECORD_SETS = "record sets of the zone"
+NEVER = float("-inf")
 RETRY_FOR_S = 30.0
 """How long a change is sent again while the provider refuses it because of its limits. A refused change does nothing."""
 
@@ -65,27 +71,14 @@ somebody may have forbidden changes of HTTPS records. After that it is no race.
 """
 
 RETRY_FIRST_S, RETRY_MAX_S = 0.05, 0.25
-SETTLED_SHARE, SETTLED_FIRST_S, SETTLED_EVERY_S = 0.1, 0.25, 2.0
-"""Pause between two questions whether a change is in effect: a tenth of the time since it was sent, within these bounds.
-One provider takes a second and another a minute, and many zones share one request budget.
-"""
-
-API_ANSWERS_MAX = 64
-"""Answers of the API that are kept between two questions, one for each set of names that a run waits for."""
+OBSTACLES_EVERY_S = 300.0
+"""How often a zone with steered names is listed as a whole, for the marks of other tools."""
 
 URGENT_AFTER_CHANGE_S = 60.0
 """Reads in this time after a change belong to it: they may use the part of the budget that is reserved for failovers."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Delta:
-    """One atomic change in the provider's own objects. A deletion names the object exactly as the provider holds it."""
-
-    deletions: tuple[Any, ...]
-    additions: tuple[Any, ...]
-
-
-class ProviderZone(ZoneAdapter):
+class ProviderZone(ZoneAdapter, ProviderObjects):
     """One zone behind an HTTP API. A subclass has the provider's requests and objects.
 
     Its methods that are not `async` run in the zone's threads, and raise the errors of `model.errors` only.
@@ -100,14 +93,26 @@ class ProviderZone(ZoneAdapter):
         self._last_check = LastCheck()
         self._writing = asyncio.Lock()
         self._last_read: dict[Key, ProviderRecords] = {}
-        self._changed_at = float("-inf")
-        self._last_change = ""
         self._changes = 0
         self._owners: dict[Key, ApplicationName] = {}
         self._fences: dict[ApplicationName, FenceRecord] = {}
-        self._api_answers: dict[
-            tuple[str, tuple[RecordSet, ...]], tuple[float, tuple[ServerAnswer, ...]]
-        ] = {}
+        self._listing = Listing(others=Steering(zone=zone.name))
+        self._checks_read = Checks()
+        self._obstacles: dict[str, str] = {}
+        self._obstacles_at = NEVER
+        self._api = ApiReadBack(
+            zone.provider,
+            mono=mono,
+            progress=lambda change: self._call(self._progress, change, urgent=True),
+            read=self._read_again,
+        )
+
+    def follow(self, policy: Policy) -> None:
+        """Also follow its steered names."""
+        super().follow(policy)
+        before, self._listing = self._listing, Listing.of(policy, self.name)
+        if before.names != self._listing.names:
+            self._obstacles_at = NEVER
 
     # -- the provider's part -------------------------------------------------------------------------------------------
 
@@ -121,17 +126,8 @@ class ProviderZone(ZoneAdapter):
     ) -> dict[Key, ProviderRecords]:
         """The listed objects of these names, or of all, by name and type: those of the types in LISTED."""
 
-    @abstractmethod
-    def _objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
-        """The provider's objects for a record set that we write."""
-
-    @abstractmethod
-    def _with_values(self, held: Any, values: Sequence[str]) -> Any:
-        """The provider's object of a plain record set, with other values."""
-
-    @abstractmethod
-    def _fence_object(self, name: str, text: str, ttl: int) -> Any:
-        """The provider's object for a fence."""
+    async def _read_checks_of(self, records: Sequence[RoutingRecord], *, urgent: bool) -> None:
+        """Bring `_checks_read` up to date for the records of steered names. Never raises TargetError."""
 
     async def _prepare_objects(self, change: ZoneChange) -> None:
         """Read what `_objects_of` needs to know for this change. Never raises TargetError."""
@@ -151,8 +147,8 @@ class ProviderZone(ZoneAdapter):
         """
 
     @abstractmethod
-    def _is_settled(self, change: str) -> bool:
-        """True once the provider says that its name servers have the change. That is no proof: they are asked as well."""
+    def _progress(self, change: str) -> Progress:
+        """Whether the provider says that its name servers have the change. That is no proof: they are asked as well."""
 
     async def _locked(self, keys: Collection[Key]) -> list[str]:
         """A sentence for each of these record sets that the provider has locked against changes. Raises TargetError."""
@@ -164,7 +160,7 @@ class ProviderZone(ZoneAdapter):
 
     @abstractmethod
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """(names of the zone's name servers, warnings about quotas and credentials). Raises TargetError if there is no zone."""
+        """(names of the zone's name servers, warnings about quotas and credentials). Sets `private`. Raises TargetError if there is no zone."""
 
     # -- the DNSZone port ----------------------------------------------------------------------------------------------
 
@@ -174,11 +170,17 @@ class ProviderZone(ZoneAdapter):
         """The record sets and fences asked for, each complete, and any CNAME or foreign kind of record in their place."""
         began = self._mono()
         pairs = [item.key if isinstance(item, RecordSet) else item for item in names]
-        asked = list(dict.fromkeys((self._inside(name), kind) for name, kind in pairs if rdata_type(kind)))
+        asked = list(
+            dict.fromkeys(
+                (self._inside(name), kind)
+                for name, kind in pairs
+                if kind == RecordType.STEERED or rdata_type(kind)
+            )
+        )
         fence_keys = [fence_key(item, self._apex) for item in applications]
         changes = self._changes
         found = await self._fetch([*asked, *fence_keys], urgent=self._is_urgent())
-        for key in [*asked, *fence_keys, *((name, HTTPS) for name, _ in asked)]:
+        for key in [*keys_of(asked), *fence_keys, *((name, HTTPS) for name, _ in asked)]:
             self._last_read.pop(key, None)
         self._last_read.update(found)
         fences = fences_of(found, applications, self._apex)
@@ -188,7 +190,7 @@ class ProviderZone(ZoneAdapter):
             self._remember_fences(asked if len(applications) == 1 else (), applications, fences)
         return ZoneState(
             zone=self.name,
-            record_sets=record_sets_of(found, asked),
+            record_sets=self._record_sets(asked, found),
             fences=fences,
             serial=0,
             read_mono=began,
@@ -215,7 +217,7 @@ class ProviderZone(ZoneAdapter):
         raise Rejected(f"{self.where}: {self.entry.provider} refuses the change: {said}", target=self.name)
 
     async def _change_once(self, permit: Permit, change: ZoneChange, *, with_hints: bool) -> None:
-        hints = hints_of(change, self._last_read, self._with_values)
+        hints = hints_of(change, self._last_read, self.with_values)
         if not with_hints:
             hints = replace(hints, moved={})
         try:
@@ -225,7 +227,7 @@ class ProviderZone(ZoneAdapter):
             hints = replace(hints, moved={})
             delta = self._delta(change, hints)
             self._refuse_oversize(change, delta)
-        self._changed_at = self._mono()
+        self._api.changed_at = self._mono()
         self._fences.pop(change.application, None)  # unknown until the change has ended
         keys = [canonical_record_set(item.after).key for item in change.changes]
         try:
@@ -234,7 +236,7 @@ class ProviderZone(ZoneAdapter):
             self._remember_fences(keys, (change.application,), (fence,))
         finally:
             self._changes += 1
-            for key in [*keys, *hints.held, fence_key(change.application, self._apex)]:
+            for key in [*keys_of(keys), *hints.held, fence_key(change.application, self._apex)]:
                 self._last_read.pop(key, None)
         self._last_read.update(hints.after)
 
@@ -262,12 +264,12 @@ class ProviderZone(ZoneAdapter):
         failover. Returns the hints as they are now.
         """
         try:
-            self._last_change = await self._submit_patiently(delta, require_permit)
+            self._api.change = await self._submit_patiently(delta, require_permit)
         except (Rejected, LocalFault):
             if not hints.moved:
                 raise
             hints = replace(hints, moved={})
-            self._last_change = await self._submit_patiently(self._delta(change, hints), require_permit)
+            self._api.change = await self._submit_patiently(self._delta(change, hints), require_permit)
         return hints
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -275,22 +277,27 @@ class ProviderZone(ZoneAdapter):
 
         These providers' serials say nothing about a change. So each server must also have the fence of the last change of
         these record sets, ours or one that was read since. Where that fence is unknown, only the records are compared.
+        Answers for a steered name depend on who asks, so the servers show its change by the fence alone. A private zone has
+        only its API.
         """
-        wanted = tuple(canonical_record_set(item) for item in record_sets)
+        wanted = tuple(canonical_record_set(item) for item in record_sets if not item.unwritable)
         owners = dict.fromkeys(self._owners[item.key] for item in wanted if item.key in self._owners)
         fences = tuple(self._fences[item] for item in owners if item in self._fences)
 
         async def ask(server: NameServer, own: bool) -> ServerAnswer:
             return await verify_server(
                 server,
-                wanted,
+                [item for item in wanted if not item.steered],
                 self._apex,
                 timeout_s=self.entry.timeout_s,
                 expected_serial=None,
                 expected_fences=fences if own else (),
             )
 
-        return (*await self._ask_servers(ask), *await self._api_answer(wanted))
+        answers = (
+            () if self.private else await self._ask_servers(ask)
+        )  # the first time, this tells whether it is private
+        return (*(() if self.private else answers), *await self._api.answer(wanted, alone=self.private))
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
         """Every problem that would hinder a failover in this zone. Changes nothing."""
@@ -299,20 +306,23 @@ class ProviderZone(ZoneAdapter):
             names,
             read=self.read,
             describe=partial(self._call, self._describe),
+            is_private=lambda: self.private,
             quotas=self.quotas,
             delegated=self.delegated,
-            list_all=self._everything,
+            list_all=self.list_all,
             locked=self._locked,
             around=self.around,
         )
 
-    async def _everything(self) -> Records:
-        """The values of all records in the zone. Raises TargetError."""
+    async def list_all(self, *, urgent: bool = False) -> Listed:
+        """All records in the zone. Raises TargetError."""
         try:
-            listed = self._grouped(await self._list("", urgent=False), None)
+            listed = self._grouped(await self._list("", urgent=urgent), None)
         except MALFORMED as error:
             raise self._unreadable(repr(error)[:80]) from None
-        return {key: item.values for key, item in listed.items()}
+        self._obstacles = obstacles_of(self._listing.names, listed, self._apex.to_text())
+        self._obstacles_at = self._mono()
+        return listed
 
     async def quotas(self) -> tuple[Quota, ...]:
         """The zone's record sets, and the requests left by our own count. Other programs may use the account as well."""
@@ -326,8 +336,7 @@ class ProviderZone(ZoneAdapter):
 
     def forget(self) -> None:
         """Forget our last change and the fences: another leader may have changed the zone since."""
-        self._last_change = ""
-        self._api_answers.clear()
+        self._api.forget()
         self._last_read.clear()
         self._fences.clear()
 
@@ -342,24 +351,44 @@ class ProviderZone(ZoneAdapter):
 
         A record set without values cannot exist: such an answer is an error, and never read as "no records".
         """
-        names = {name for name, _ in keys}
+        names, steered = (
+            {name for name, _ in keys},
+            [name for name, kind in keys if kind == RecordType.STEERED],
+        )
+        memories = {key: memory_key(*key)[0] for key in keys if key[1] != "TXT"}
         try:
             listed: list[Mapping[str, Any]] = []
             for name in sorted(names) if len(names) <= DIRECT_MAX else [""]:
                 listed += await self._list(name, urgent=urgent)
-            found = self._grouped(listed, names)
+            found = self._grouped(listed, {*names, *memories.values()})
+            for key, name in memories.items() if len(names) <= DIRECT_MAX else ():
+                if key[0] in steered or (key in found and found[key].weights):
+                    found |= self._grouped(await self._list(name, urgent=urgent), (name,))
         except MALFORMED as error:
             raise self._unreadable(repr(error)[:80]) from None
         if empty := next((item for item in found.values() if not item.values), None):
             raise self._unreadable(f"{empty.name} {empty.kind} without any value")
+        if steered:
+            await self._read_checks_of(
+                [one for name in steered for one in routing_records(name, found)], urgent=urgent
+            )
+            if self._obstacles_at == NEVER or (
+                not urgent and self._mono() - self._obstacles_at > OBSTACLES_EVERY_S
+            ):
+                await self.list_all(urgent=urgent)
         return found
 
-    def _private(self, zone: str, field: str) -> Rejected:
-        return Rejected(
-            f"{self.where}: {zone} is a private zone, which only its own networks ask. Name the public zone of {self._apex} "
-            f"under {field}",
-            target=self.name,
-        )
+    def _record_sets(self, asked: Sequence[Key], listed: Listed) -> tuple[RecordSet, ...]:
+        """The existing record sets among those asked for, and each CNAME in the place of one."""
+        keys = {
+            *asked,
+            *((name, RecordType.CNAME.value) for name, kind in asked if kind != RecordType.STEERED),
+        }
+        return tuple(found for key in sorted(keys) if (found := self._as_read(key, listed)) is not None)
+
+    async def _read_again(self, record_sets: Sequence[RecordSet]) -> tuple[RecordSet, ...]:
+        keys = [item.key for item in record_sets]
+        return self._record_sets(keys, await self._fetch(keys, urgent=True))
 
     def _unreadable(self, detail: str) -> Unavailable:
         return Unavailable(
@@ -403,7 +432,7 @@ class ProviderZone(ZoneAdapter):
     # -- requests ------------------------------------------------------------------------------------------------------
 
     def _is_urgent(self) -> bool:
-        return is_urgent() or self._mono() - self._changed_at < URGENT_AFTER_CHANGE_S
+        return is_urgent() or self._mono() - self._api.changed_at < URGENT_AFTER_CHANGE_S
 
     async def _call(self, function: Callable[..., Answer], *arguments: Any, urgent: bool = False) -> Answer:
         """Run one request in a thread, within the account's budget."""
@@ -428,73 +457,20 @@ class ProviderZone(ZoneAdapter):
             return self._submit(delta)
 
     def _delta(self, change: ZoneChange, hints: MovedHints = NO_HINTS) -> Delta:
-        """The change in the provider's objects. Deletes what was read last, or what we would have written."""
-        deletions: list[Any] = []
-        additions: list[Any] = []
-        for item in change.changes:
-            if item.before is not None:
-                deletions += self._present_objects(item.before)
-            additions += self._objects_of(canonical_record_set(item.after))
-        key = fence_key(change.application, self._apex)
-        if change.fence_before is not None:
-            read = self._last_read.get(key)
-            if read is not None and fence_text(read.fence(change.application)) == fence_text(
-                change.fence_before
-            ):
-                deletions += read.raw
-            else:
-                deletions.append(
-                    self._fence_object(key[0], fence_rdata(change.fence_before).to_text(), FENCE_TTL_S)
-                )
-        additions.append(self._fence_object(key[0], fence_rdata(change.fence_after).to_text(), FENCE_TTL_S))
-        return Delta(deletions=(*deletions, *hints.deletions), additions=(*additions, *hints.additions))
+        """The change in the provider's objects. Raises Conflict if it needs records as they were read, and they have changed."""
+        return delta_of(
+            change,
+            hints,
+            objects=self,
+            listed=self._last_read,
+            as_read=self._as_read,
+            checks=self._checks_read,
+            apex=self._apex,
+        )
 
-    def _present_objects(self, before: RecordSet) -> Iterable[Any]:
-        """The objects as read last, if they still say the same as `before`; else as we would write them."""
-        wanted = canonical_record_set(before)
-        read = self._last_read.get(wanted.key)
-        if read is not None and wanted.same_data(read.record_set()):
-            return read.raw
-        return self._objects_of(wanted)
-
-    # -- read-back -----------------------------------------------------------------------------------------------------
-
-    async def _api_answer(self, wanted: tuple[RecordSet, ...]) -> tuple[ServerAnswer, ...]:
-        """The last answer of `_ask_api`, asked again after a pause that grows with the change's age."""
-        question, now = (self._last_change, wanted), self._mono()
-        at, known = self._api_answers.get(question, (now, ()))
-        pause = min(max((now - self._changed_at) * SETTLED_SHARE, SETTLED_FIRST_S), SETTLED_EVERY_S)
-        if known and now - at < pause:
-            return known
-        found = await self._ask_api(wanted)
-        if self._last_change != question[0] or len(self._api_answers) >= API_ANSWERS_MAX:
-            self._api_answers.clear()
-        self._api_answers[self._last_change, wanted] = (now, found)
-        return found
-
-    async def _ask_api(self, wanted: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """An answer in the API's name while a change is in progress or weights differ; () once all is as wanted.
-
-        A DNS answer gives one value of a weighted record set, so that only the API can tell the weights.
-        """
-        problems, pending = [], False
-        weighted = [item for item in wanted if item.weights]
-        answer = partial(ServerAnswer, server=f"{self.entry.provider} API", matches=False)
-        try:
-            change = self._last_change
-            if change and not await self._call(self._is_settled, change, urgent=True):
-                pending = True
-                problems.append(f"change {change} is in progress")
-            elif self._last_change == change:  # no other change was made meanwhile
-                self._last_change = ""
-            found = await self._fetch([item.key for item in weighted], urgent=True) if weighted else {}
-            problems += [
-                f"{item.name} {item.record_type} has other weights"
-                for item in weighted
-                if (read := found.get(item.key)) is None or not item.same_data(read.record_set())
-            ]
-        except TargetError as error:
-            if weighted:  # unknown weights count as wrong: no name server can tell them
-                return (answer(answered=True, detail=f"the weights are unknown: {error}"),)
-            return (answer(answered=False, detail=str(error)),)
-        return (answer(answered=True, detail="; ".join(problems), pending=pending),) if problems else ()
+    def _as_read(self, key: Key, listed: Listed | None = None) -> RecordSet | None:
+        """A record set among these records, or those that were read last."""
+        obstacle = self._obstacles.get(key[0], "")
+        return self._listing.record_set(
+            key, self._last_read if listed is None else listed, self._checks_read, obstacle
+        )

@@ -20,8 +20,8 @@ from failover.dnszones.wire.tcp import Connection, open_connection
 from failover.dnszones.wire.udp import Datagrams, open_datagrams
 from failover.model.errors import TargetError
 from failover.model.fences import fence_text
-from failover.model.policy import NameServer
 from failover.model.records import FenceRecord, RecordSet, ServerAnswer
+from failover.model.zones import NameServer
 
 PARALLEL_PER_SERVER = 64
 WEIGHTED_QUESTIONS = 6

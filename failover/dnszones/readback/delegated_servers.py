@@ -14,8 +14,8 @@ from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.delegation import DNS_PORT, Delegation, servers_of
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import TargetError
-from failover.model.policy import NameServer, Zone
 from failover.model.records import ServerAnswer
+from failover.model.zones import NameServer, Zone
 
 FOUND_FOR_S = 300.0
 """How long a found delegation is used. People change it rarely."""

@@ -16,7 +16,7 @@ import dns.rdatatype
 import dns.resolver
 
 from failover.dnszones.wire.names import absolute_name
-from failover.model.policy import Zone
+from failover.model.zones import Zone
 
 TYPES = (dns.rdatatype.A, dns.rdatatype.AAAA)
 DNS_PORT = 53

@@ -10,23 +10,22 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
+from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type, record_set_of
-from failover.model.policy import NameServer, Zone
 from failover.model.records import RecordSet, ServerAnswer
+from failover.model.zones import NameServer, Zone
 
 
 async def resolver_answers(zone: Zone, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
     """One answer for each resolver. A cached TTL may be lower than ours, never higher. Never raises."""
-    wanted = [canonical_record_set(item) for item in record_sets]
-    return tuple(
-        await asyncio.gather(*(_ask_all(resolver, wanted, zone.timeout_s) for resolver in zone.resolvers))
-    )
+    wanted = [canonical_record_set(item) for item in record_sets if not item.unwritable]
+    return tuple(await asyncio.gather(*(_ask_all(zone, resolver, wanted) for resolver in zone.resolvers)))
 
 
-async def _ask_all(resolver: NameServer, wanted: Sequence[RecordSet], timeout_s: float) -> ServerAnswer:
+async def _ask_all(zone: Zone, resolver: NameServer, wanted: Sequence[RecordSet]) -> ServerAnswer:
     server = f"resolver {resolver.address} port {resolver.port}"
     try:
-        found = await asyncio.gather(*(_ask(resolver, item, timeout_s) for item in wanted))
+        found = await asyncio.gather(*(_ask(zone, resolver, item) for item in wanted))
     except (dns.exception.DNSException, OSError) as error:
         return ServerAnswer(server=server, answered=False, matches=False, detail=str(error)[:200])
     differences = [text for text in found if text]
@@ -36,15 +35,19 @@ async def _ask_all(resolver: NameServer, wanted: Sequence[RecordSet], timeout_s:
     return ServerAnswer(server=server, answered=True, matches=not differences, detail=detail)
 
 
-async def _ask(resolver: NameServer, wanted: RecordSet, timeout_s: float) -> str:
-    name, kind = absolute_name(wanted.name), rdata_type(wanted.record_type)
+async def _ask(zone: Zone, resolver: NameServer, wanted: RecordSet) -> str:
+    name = absolute_name(wanted.name)
+    kind = rdata_type(wanted.members[0].records[0].record_type if wanted.steered else wanted.record_type)
     question = dns.message.make_query(name, kind)
     answer, _ = await dns.asyncquery.udp_with_fallback(
-        question, resolver.address, port=resolver.port, timeout=timeout_s
+        question, resolver.address, port=resolver.port, timeout=zone.timeout_s
     )
     rrset = answer.get_rrset(answer.answer, name, dns.rdataclass.IN, kind)
     if rrset is None:
-        return f"{wanted.name} {wanted.record_type}: nothing"
+        return f"{wanted.label}: nothing"
+    if wanted.steered:
+        old = [one.cluster for one in await fallbacks(zone, (resolver,), (wanted,)) if not one.unknown]
+        return f"{wanted.label}: {', '.join(old)}" if old else ""
     held = record_set_of(rrset)
     fine = set(held.values) <= set(wanted.answered) if wanted.weights else held.values == wanted.values
     if not fine:

@@ -19,7 +19,7 @@ from failover.dnszones.wire.answers import Found, refused_update
 from failover.dnszones.wire.names import FENCE_LABEL, absolute_name
 from failover.model.errors import TargetError
 from failover.model.inventory import RightProblem
-from failover.model.policy import Zone
+from failover.model.zones import Zone
 
 Ask = Callable[[dns.name.Name, dns.rdatatype.RdataType], Awaitable[Found]]
 LookUp = Callable[[Sequence[Question]], Awaitable[Sequence[Found | TargetError]]]

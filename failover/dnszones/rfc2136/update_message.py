@@ -21,12 +21,12 @@ from failover.dnszones.wire.names import (
     rdata_type,
 )
 from failover.model.errors import Rejected
-from failover.model.policy import Zone
 from failover.model.records import (
     CAPABILITIES,
     RecordType,
     ZoneChange,
 )
+from failover.model.zones import Zone
 
 ATOMIC_NAMES = CAPABILITIES["rfc2136"].atomic_names
 """Names that fit one message for certain, with old and new record sets and the fence: 64 KiB over TCP (measured)."""

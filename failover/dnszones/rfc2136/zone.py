@@ -60,7 +60,6 @@ from failover.model.fences import fence_text, foreign_fence
 from failover.model.ids import ApplicationName
 from failover.model.inventory import RightProblem
 from failover.model.permit import Permit
-from failover.model.policy import NameServer, Zone
 from failover.model.records import (
     FenceRecord,
     Quota,
@@ -69,6 +68,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
+from failover.model.zones import NameServer, Zone
 
 READS_MAX = 3
 

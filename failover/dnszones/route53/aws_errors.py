@@ -24,7 +24,7 @@ OURS = {
     "MissingAuthenticationToken": "no credentials were sent; name a credentials file or a profile",
     "SignatureDoesNotMatch": "the secret does not fit the access key, or this machine's clock is wrong",
     "AccessDenied": "the credentials lack a right; grant route53:ChangeResourceRecordSets, ListResourceRecordSets, "
-    "GetHostedZone and GetChange on this hosted zone, and with `prepare: true` also ListHealthChecks and CreateHealthCheck",
+    "GetHostedZone and GetChange on this hosted zone, and for health checks also ListHealthChecks and CreateHealthCheck",
     "AccessDeniedException": "the credentials lack a right; grant them access to the hosted zone",
 }
 LOGIN_AGAIN = (

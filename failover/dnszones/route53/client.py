@@ -7,7 +7,7 @@ from typing import Any
 
 from failover.dnszones.http.last_check import CONNECT_MAX_S
 from failover.dnszones.route53.sts import use_regional_sts
-from failover.model.policy import Zone
+from failover.model.zones import Zone
 from failover.secret_files import read_private_file
 
 HOME = "us-east-1"

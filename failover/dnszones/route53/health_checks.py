@@ -1,4 +1,4 @@
-"""Route 53 health checks beside weighted records (`prepare: true`).
+"""Route 53 health checks: those beside weighted records (`prepare: true`), and the one that switches members off.
 
 Route 53's API runs in one region; its health checkers and name servers do not depend on it. They stop answering with an
 endpoint that fails its check, by Route 53's own judgement instead of our quorum. This works while the API is down, when
@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
+from failover.dnszones.steering.routing_records import Checks
 from failover.model.codec import digest
 from failover.model.errors import Rejected, Unavailable
 from failover.model.ids import ZoneName
@@ -35,6 +36,21 @@ class CheckedEndpoint:
     value: str
     reference: str
     config: dict[str, Any]
+
+
+OFF = "the members that are switched off"
+ALWAYS_FAILS = CheckedEndpoint(
+    value=OFF,
+    reference=f"{PREFIX}:always-fails",
+    config={
+        "Type": "TCP",
+        "FullyQualifiedDomainName": "always-fails.invalid",
+        "Port": 9,
+        "Disabled": True,
+        "Inverted": True,
+    },
+)
+"""A disabled check sends nothing and counts as healthy; inverted, it always fails. All zones of an account share it."""
 
 
 def endpoints_of(zone: str, clusters: Sequence[ClusterEntry]) -> tuple[CheckedEndpoint, ...]:
@@ -103,11 +119,27 @@ class ListedChecks:
     def has(self, number: str) -> bool:
         return any(row.id == number for row in self.rows)
 
+    def is_foreign(self, number: str) -> bool:
+        """Whether somebody else created this check."""
+        return any(row.id == number and not row.reference.startswith(f"{PREFIX}:") for row in self.rows)
+
+    def for_steering(self) -> Checks:
+        return Checks(
+            every=frozenset(row.id for row in self.rows),
+            off=self.unedited(ALWAYS_FAILS),
+            failing=frozenset(
+                row.id for row in self.rows if row.config.get("Disabled") and row.config.get("Inverted")
+            ),
+            controls=frozenset(row.id for row in self.rows if row.config.get("Type") == "RECOVERY_CONTROL"),
+        )
+
     def unedited(self, endpoint: CheckedEndpoint) -> str:
         """Like `of`, but "" also if somebody has edited the check, so that it differs from the endpoint's probe."""
         number = self.of(endpoint)
         listed = next((dict(row.config) for row in self.rows if row.id == number), {})
-        if "IPAddress" in listed and ip_address(listed["IPAddress"]) == ip_address(endpoint.value):
+        if "IPAddress" in listed.keys() & endpoint.config and ip_address(listed["IPAddress"]) == ip_address(
+            endpoint.value
+        ):
             listed["IPAddress"] = endpoint.value  # An IPv6 address has many spellings.
         return number if endpoint.config.items() <= listed.items() else ""
 

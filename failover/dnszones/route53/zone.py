@@ -3,17 +3,19 @@
 A change deletes the old records exactly and creates the new ones. It never uses UPSERT, which does not compare.
 """
 
-import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_wide_records
+from failover.dnszones.http.api_readback import Progress
+from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
-from failover.dnszones.http.zone import MALFORMED, RECORD_SETS, Delta, ProviderZone
+from failover.dnszones.http.zone import MALFORMED, NEVER, RECORD_SETS, ProviderZone
 from failover.dnszones.route53.aws_errors import known_errors, translate
 from failover.dnszones.route53.client import open_client
 from failover.dnszones.route53.health_checks import (
+    ALWAYS_FAILS,
     ATTEMPTS_MAX,
     CheckedEndpoint,
     ListedCheck,
@@ -25,33 +27,24 @@ from failover.dnszones.route53.health_checks import (
     references_of,
 )
 from failover.dnszones.route53.health_checks import PAGES_MAX as CHECK_PAGES_MAX
+from failover.dnszones.route53.records import identifier_of, name_of, records_of, switched_item
+from failover.dnszones.steering.routing_records import Checks, RoutingRecord
 from failover.dnszones.wire.names import absolute_name
-from failover.model.codec import digest
+from failover.model.dns_names import canonical_value
 from failover.model.errors import LocalFault, Rejected, TargetError, Throttled, Unavailable
+from failover.model.members import Routing
 from failover.model.policy import ClusterEntry, Policy
-from failover.model.records import Quota, RecordSet, ZoneChange
+from failover.model.records import Quota, RecordSet, RecordType, ZoneChange
 
 ELEMENTS_MAX = 1_000
 CHARACTERS_MAX = 32_000
 PAGE = 300
 """Records in one request of a listing."""
 PAGES_MAX = 200
-CHECKS_EVERY_S = 60.0
+CHECKS_EVERY_S, CHECKS_AGAIN_S = 60.0, 1.0
+BY_CHECK = (Routing.LATENCY, Routing.FAILOVER)
 THROTTLED_MAX = 30
 """How often the creation of a health check may be refused because of the account's limits."""
-
-IDENTIFIER, IDENTIFIER_MAX = "failover:", 128
-"""Start and greatest length of the SetIdentifier of our weighted records; the value follows, or a digest of a long one."""
-
-OCTAL = re.compile(r"\\([0-3][0-7]{2})")
-_POLICIES = (
-    "Region",
-    "GeoLocation",
-    "Failover",
-    "MultiValueAnswer",
-    "CidrRoutingConfig",
-    "GeoProximityLocation",
-)
 
 
 class Route53Zone(ProviderZone):
@@ -65,8 +58,9 @@ class Route53Zone(ProviderZone):
     _client: Any = None
     _endpoints: tuple[CheckedEndpoint, ...] = ()
     _checks = ListedChecks()
-    _checks_read_at = float("-inf")
-    _checks_due_at = float("-inf")
+    _checks_read_at = NEVER
+    _checks_asked_at = NEVER
+    _checks_due_at = NEVER
     _checks_error = ""
     """Why health checks could not be listed the last time; "" if they could."""
 
@@ -80,27 +74,34 @@ class Route53Zone(ProviderZone):
         self._endpoints = endpoints_of(self.name, clusters) if self.entry.prepare else ()
 
     async def find_checks(self, clusters: Sequence[ClusterEntry]) -> tuple[tuple[str, str], ...]:
-        """(address, id) for each address of the clusters; the id is "" where `prepare` would create a check.
+        """(address, id) for each address of the clusters, and for `OFF` if steered names need the check that always fails.
 
-        Changes nothing. Raises TargetError.
+        The id is "" where `prepare` would create a check. Changes nothing. Raises TargetError.
         """
-        listed = await self._list_checks(urgent=True)
-        return tuple((item.value, listed.unedited(item)) for item in endpoints_of(self.name, clusters))
+        wanted = await self._wanted_checks(clusters)
+        listed = await self._list_checks(urgent=True) if wanted else ListedChecks()
+        return tuple((item.value, listed.unedited(item)) for item in wanted)
 
     async def prepare(
         self, clusters: Sequence[ClusterEntry], found: Sequence[tuple[str, str]] = ()
     ) -> tuple[tuple[str, str], ...]:
-        """Create a health check for each address of the clusters that has none in `found`. Returns (address, id) pairs.
+        """Create each health check that has no id in `found`. Returns the pairs of `find_checks`.
 
         DNS answers stay the same: the next change of a weighted name puts the checks beside its records. Raises
         TargetError.
         """
         self.use_checks_of(clusters)
         made, existing = [], dict(found)
-        for endpoint in self._endpoints:
+        for endpoint in await self._wanted_checks(clusters):
             made.append((endpoint.value, existing.get(endpoint.value) or await self._create_check(endpoint)))
-        self._checks_read_at = self._checks_due_at = float("-inf")
+        self._checks_due_at = NEVER
         return tuple(made)
+
+    async def _wanted_checks(self, clusters: Sequence[ClusterEntry]) -> tuple[CheckedEndpoint, ...]:
+        names = [(name, RecordType.STEERED.value) for name in self._listing.steerings]
+        steered = (await self.read(names, ())).record_sets if names else ()
+        off = (ALWAYS_FAILS,) if any(one.routing in BY_CHECK for one in steered) else ()
+        return (*(endpoints_of(self.name, clusters) if self.entry.prepare else ()), *off)
 
     async def _create_check(self, endpoint: CheckedEndpoint) -> str:
         """Create one check, at the pace that Route 53 allows an account for this action."""
@@ -132,8 +133,9 @@ class Route53Zone(ProviderZone):
         If that fails, the last list stays in use, however old: records can still be read, and a change keeps the checks
         beside them.
         """
-        if not self.entry.prepare or self._mono() < self._checks_due_at:
+        if self._mono() < self._checks_due_at:
             return
+        self._checks_asked_at = self._mono()
         self._checks_due_at = self._mono() + CHECKS_EVERY_S
         try:
             self._checks = await self._list_checks(urgent=urgent)
@@ -150,7 +152,7 @@ class Route53Zone(ProviderZone):
         written = {value for item in change.changes if item.after.weights for value in item.after.values}
         missing = any(one.value in written and not self._checks.of(one) for one in self._endpoints)
         if missing and not self._checks_error:
-            self._checks_due_at = float("-inf")
+            self._checks_due_at = NEVER
             await self._read_checks(urgent=True)
 
     async def _list_checks(self, *, urgent: bool) -> ListedChecks:
@@ -172,22 +174,29 @@ class Route53Zone(ProviderZone):
             f"{self.where}: the list of health checks has more than {CHECK_PAGES_MAX} pages", target=self.name
         )
 
-    def _check_of(self, record_set: RecordSet, value: str) -> str:
-        """The id of the health check for a value's record, or "".
+    async def _read_checks_of(self, records: Sequence[RoutingRecord], *, urgent: bool) -> None:
+        """Lists them again soon while one is missing: `dns prepare` or the owner may have just created it."""
+        by_check = any(one.routing in BY_CHECK for one in records)
+        if not by_check and not any(one.check for one in records):
+            return
+        known = self._checks_read
+        missing = (by_check and not known.off) or any(one.check not in ("", *known.every) for one in records)
+        if missing and not (self._checks_error and known.every):
+            self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_AGAIN_S)
+        await self._read_checks(urgent=urgent)
+        never = self._checks_read_at == NEVER
+        self._checks_read = Checks(unknown=self._checks_error) if never else self._checks.for_steering()
+
+    def _check_of(self, value: str, held: str) -> str:
+        """The id of the health check for a value's record, or "". `held`: the one that it has.
 
         It is the check that matches the present probe. If there is none, the record keeps the check that it has, unless
-        the account's list shows that this one was deleted.
+        the account's list shows that this one was deleted. A check of the record's owner always stays.
         """
-        unknown = self._checks_read_at == float("-inf")
-        for endpoint in self._endpoints:
+        for endpoint in self._endpoints if not self._checks.is_foreign(held) else ():
             if endpoint.value == value and (number := self._checks.of(endpoint)):
                 return number
-        seen = self._last_read.get(record_set.key)
-        for item in seen.raw if seen is not None and self.entry.prepare else ():
-            number = str(item.get("HealthCheckId", ""))
-            if item.get("SetIdentifier") == identifier_of(value) and (unknown or self._checks.has(number)):
-                return number
-        return ""
+        return held if self._checks_read_at == NEVER or self._checks.has(held) else ""
 
     def _open(self) -> Any:
         """boto3's client, created at the first use."""
@@ -218,7 +227,8 @@ class Route53Zone(ProviderZone):
     # -- reading -------------------------------------------------------------------------------------------------------
 
     async def _fetch(self, keys: Sequence[Key], *, urgent: bool) -> dict[Key, ProviderRecords]:
-        await self._read_checks(urgent=urgent)
+        if self.entry.prepare:
+            await self._read_checks(urgent=urgent)
         return await super()._fetch(keys, urgent=urgent)
 
     def _grouped(
@@ -226,10 +236,10 @@ class Route53Zone(ProviderZone):
     ) -> dict[Key, ProviderRecords]:
         groups: dict[Key, list[Mapping[str, Any]]] = {}
         for item in listed:
-            name = _name(item)
+            name = name_of(item["Name"])
             if item["Type"] in LISTED and (names is None or name in names):
                 groups.setdefault((name, item["Type"]), []).append(item)
-        return {key: _records(key, items) for key, items in groups.items()}
+        return {key: records_of(key, items, self.entry.hosted_zone) for key, items in groups.items()}
 
     async def _list(self, name: str, *, urgent: bool) -> list[Mapping[str, Any]]:
         """All record sets of a name, or of the zone for "". Raises Unavailable if the listing breaks off."""
@@ -238,8 +248,8 @@ class Route53Zone(ProviderZone):
         for _ in range(PAGES_MAX):
             page = await self._call(self._page, start, 20 if name else PAGE, urgent=urgent)
             sets = page["ResourceRecordSets"]
-            found += [item for item in sets if not name or _name(item) == name]
-            if not page["IsTruncated"] or (name and sets and _name(sets[-1]) != name):
+            found += [item for item in sets if not name or name_of(item["Name"]) == name]
+            if not page["IsTruncated"] or (name and sets and name_of(sets[-1]["Name"]) != name):
                 return found
             start = {
                 f"StartRecord{part}": page[f"NextRecord{part}"]
@@ -263,26 +273,50 @@ class Route53Zone(ProviderZone):
 
     # -- changing ------------------------------------------------------------------------------------------------------
 
-    def _objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
+    def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
+        """A weighted record that exists keeps its identifier."""
         plain = {"Name": record_set.name, "Type": record_set.record_type.value, "TTL": record_set.ttl}
         if not record_set.weights:
             return ({**plain, "ResourceRecords": [{"Value": value} for value in record_set.values]},)
-        return tuple(
-            {
-                **plain,
-                "SetIdentifier": identifier_of(value),
-                "Weight": weight,
-                "ResourceRecords": [{"Value": value}],
-                **({"HealthCheckId": check} if (check := self._check_of(record_set, value)) else {}),
-            }
-            for value, weight in zip(record_set.values, record_set.weights, strict=True)
-        )
+        seen = self._last_read.get(record_set.key)
+        held = {
+            canonical_value(record_set.record_type, one.targets[0]): one
+            for one in (seen.routed if seen is not None and seen.weights else ())
+        }
+        found = []
+        for value, weight in zip(record_set.values, record_set.weights, strict=True):
+            own = held.get(value)
+            identifier = own.identifier if own else identifier_of(value)
+            ours = identifier == identifier_of(value)
+            check = self._check_of(value, own.check if own and (self.entry.prepare or not ours) else "")
+            found.append(
+                {
+                    **plain,
+                    "SetIdentifier": identifier,
+                    "Weight": weight,
+                    "ResourceRecords": [{"Value": value}],
+                }
+                | ({"HealthCheckId": check} if check else {})
+            )
+        return tuple(found)
 
-    def _with_values(self, held: Any, values: Sequence[str]) -> Any:
+    def with_values(self, held: Any, values: Sequence[str]) -> Any:
         return {**held, "ResourceRecords": [{"Value": value} for value in values]}
 
-    def _fence_object(self, name: str, text: str, ttl: int) -> Any:
-        return {"Name": name, "Type": "TXT", "TTL": ttl, "ResourceRecords": [{"Value": text}]}
+    def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
+        return self.with_values({"Name": name, "Type": "TXT", "TTL": ttl}, values)
+
+    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+        """Records that are not among `records` are no part of the change."""
+        pairs = [
+            (item, records[one.key])
+            for item, one in zip(held.raw, held.routed, strict=True)
+            if one.key in records
+        ]
+        return Delta(
+            deletions=tuple(item for item, _ in pairs),
+            additions=tuple(switched_item(*pair) for pair in pairs),
+        )
 
     def _refuse_oversize(self, change: ZoneChange, delta: Delta) -> None:
         able = self.capabilities
@@ -313,9 +347,16 @@ class Route53Zone(ProviderZone):
         except (KeyError, TypeError) as error:
             raise translate(error, where=self.where, target=self.name, sent_changes=True) from None
 
-    def _is_settled(self, change: str) -> bool:
-        answer = self._ask("get_change", Id=change)
-        return bool(answer.get("ChangeInfo", {}).get("Status") == "INSYNC")
+    def _progress(self, change: str) -> Progress:
+        try:
+            answer = self._ask("get_change", Id=change)
+        except Rejected as error:
+            if "NoSuchChange" not in str(error):
+                raise
+            return Progress.UNKNOWN
+        return (
+            Progress.SETTLED if answer.get("ChangeInfo", {}).get("Status") == "INSYNC" else Progress.PENDING
+        )
 
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
         answer = self._ask("get_hosted_zone", Id=self.entry.hosted_zone)
@@ -325,11 +366,10 @@ class Route53Zone(ProviderZone):
                 f"{self.where}: the hosted zone {self.entry.hosted_zone} is {found.get('Name', 'unreadable')}, not {self._apex}",
                 target=self.name,
             )
-        if found.get("Config", {}).get("PrivateZone"):
-            raise self._private(self.entry.hosted_zone, "`hostedZone`")
+        self.private = bool(found.get("Config", {}).get("PrivateZone"))
         said = []
-        listed = self._checks_read_at > float("-inf")
-        if self._checks_error:
+        listed = self._checks_read_at > NEVER
+        if self._checks_error and self.entry.prepare:
             since = f"{self._mono() - self._checks_read_at:.0f} s ago" if listed else "never"
             said.append(f"the health checks cannot be listed (last success: {since}): {self._checks_error}")
         missing = [item.value for item in self._endpoints if listed and not self._checks.of(item)]
@@ -359,7 +399,7 @@ class Route53Zone(ProviderZone):
             except (LocalFault, Rejected):
                 return found
             for item in page.get("ResourceRecordSetProtections", ()):
-                if (key := (_name({"Name": item["RecordName"]}), item["RecordType"])) in keys:
+                if (key := (name_of(item["RecordName"]), item["RecordType"])) in keys:
                     found.append(
                         f"{key[0]} {key[1]} has a record set protection, so that Route 53 refuses every change of it: delete "
                         "the protection"
@@ -384,58 +424,6 @@ class Route53Zone(ProviderZone):
             raise Unavailable(
                 f"{self.where}: the answer is not a limit ({error!r})", target=self.name
             ) from None
-
-
-def identifier_of(value: str) -> str:
-    """The SetIdentifier of the weighted record with this value."""
-    plain = f"{IDENTIFIER}{value}"
-    return plain if len(plain) <= IDENTIFIER_MAX else f"{IDENTIFIER}{digest(value)}"
-
-
-def _name(item: Mapping[str, Any]) -> str:
-    r"""The name as we write it. Route 53 escapes characters in octal (`\052` is `*`), zone files in decimal."""
-    plain = OCTAL.sub(lambda found: f"\\{int(found[1], 8):03d}", str(item["Name"]))
-    return absolute_name(plain).to_text()
-
-
-def _records(key: Key, items: Sequence[Mapping[str, Any]]) -> ProviderRecords:
-    name, kind = key
-    raw = tuple(dict(item) for item in items)
-    ttl = int(items[0].get("TTL", 0))
-    foreign = list(_foreign(items))
-    if foreign:
-        return ProviderRecords(name=name, kind=kind, ttl=ttl, values=tuple(foreign), raw=raw)
-    if "Weight" not in items[0]:
-        values = tuple(record["Value"] for record in items[0]["ResourceRecords"])
-        return ProviderRecords(name=name, kind=kind, ttl=ttl, values=values, raw=raw)
-    weights = {item["ResourceRecords"][0]["Value"]: int(item["Weight"]) for item in items}
-    return ProviderRecords(
-        name=name, kind=kind, ttl=ttl, values=tuple(weights), weights=tuple(weights.values()), raw=raw
-    )
-
-
-def _foreign(items: Sequence[Mapping[str, Any]]) -> Iterator[str]:
-    """Descriptions of the records that failover cannot write. They are shown, and never replaced.
-
-    Our own weighted records are known by their identifier, whatever health check is beside them.
-    """
-    for item in items:
-        policy = next((word for word in _POLICIES if word in item), "")
-        if instance := item.get("TrafficPolicyInstanceId"):
-            yield f"record of traffic policy instance {instance}"
-        elif "AliasTarget" in item:
-            yield f"alias of {item['AliasTarget'].get('DNSName', '?')}"
-        elif policy:
-            yield f"{policy} record {item.get('SetIdentifier', '')}"
-        elif item.get("HealthCheckId") and not _is_our_weighted_record(item):
-            yield f"health-checked record {item.get('SetIdentifier', '')}"
-        elif "Weight" in item and len(item.get("ResourceRecords", ())) != 1:
-            yield f"weighted record {item.get('SetIdentifier', '')} of {len(item['ResourceRecords'])} values"
-
-
-def _is_our_weighted_record(item: Mapping[str, Any]) -> bool:
-    values = [record["Value"] for record in item.get("ResourceRecords", ())]
-    return "Weight" in item and [item.get("SetIdentifier")] == [identifier_of(value) for value in values]
 
 
 ADAPTER = Route53Zone

@@ -1,5 +1,6 @@
 """Converts names, values and fences between our record sets and dnspython's, in canonical form."""
 
+from dataclasses import replace
 from functools import lru_cache
 from ipaddress import ip_address
 
@@ -15,7 +16,8 @@ from failover.model import dns_names
 from failover.model.errors import Rejected
 from failover.model.fences import UNREADABLE_OWNER
 from failover.model.ids import ApplicationName, Epoch
-from failover.model.records import FenceRecord, RecordSet, RecordType
+from failover.model.members import Weight
+from failover.model.records import WIRE_TYPES, FenceRecord, RecordSet, RecordType
 
 FENCE_LABEL = "_failover-fence"
 
@@ -32,13 +34,11 @@ def absolute_name(text: str) -> dns.name.Name:
 @lru_cache(maxsize=64)
 def rdata_type(record_type: str) -> dns.rdatatype.RdataType:
     """The number of a record type that failover manages. Raises Rejected for NS, SOA, DS and every other (I14)."""
-    try:
-        return dns.rdatatype.from_text(RecordType(record_type).value)
-    except ValueError:
-        managed = ", ".join(item.value for item in RecordType)
+    if record_type not in WIRE_TYPES:
         raise Rejected(
-            f"{record_type} records are never read or changed; failover manages only {managed}"
-        ) from None
+            f"{record_type} records are never read or changed; failover manages only {', '.join(WIRE_TYPES)}"
+        )
+    return dns.rdatatype.from_text(str(record_type))
 
 
 def rdata_of(record_set: RecordSet) -> tuple[dns.rdata.Rdata, ...]:
@@ -71,21 +71,19 @@ def record_set_of(rrset: dns.rrset.RRset) -> RecordSet:
     )
 
 
-@lru_cache(maxsize=8192)
 def canonical_record_set(record_set: RecordSet) -> RecordSet:
     """The same data in the form in which servers return it, so that two record sets can be compared. Raises Rejected."""
+    return record_set if record_set.steered or record_set.unwritable else _canonical(record_set)
+
+
+@lru_cache(maxsize=8192)
+def _canonical(record_set: RecordSet) -> RecordSet:
     values = tuple(sorted(_text(item) for item in rdata_of(record_set)))
-    weights: tuple[int, ...] = ()
+    weights: tuple[Weight, ...] = ()
     if record_set.weights:
         by_value = {canonical_value(record_set, index): w for index, w in enumerate(record_set.weights)}
         weights = tuple(by_value[value] for value in values)
-    return RecordSet(
-        name=absolute_name(record_set.name).to_text(),
-        record_type=record_set.record_type,
-        ttl=record_set.ttl,
-        values=values,
-        weights=weights,
-    )
+    return replace(record_set, name=absolute_name(record_set.name).to_text(), values=values, weights=weights)
 
 
 def canonical_value(record_set: RecordSet, index: int) -> str:

@@ -19,10 +19,14 @@ ReadyReplicas = Mapping[tuple[ClusterName, WorkloadRef], int | str]
 
 @dataclass(frozen=True, slots=True)
 class ReadinessReading:
-    """Ready replicas in the clusters that stay, read right before a removal; valid until `good_until` (monotonic seconds)."""
+    """Ready replicas in the clusters that stay, read right before a removal; valid until `good_until` (monotonic seconds).
+
+    `answered`: why clients may still reach the cluster of the removal, although its member of a steered name should get none.
+    """
 
     ready: ReadyReplicas
     good_until: float = float("inf")
+    answered: str = ""
 
 
 NO_READING = ReadinessReading({})

@@ -27,9 +27,11 @@ def not_ours(
     fence: FenceRecord | None,
     owned: frozenset[OwnedName],
 ) -> tuple[str, ...]:
-    """Existing record sets in a change that are not ours, in words. New names are always allowed."""
+    """Existing record sets in a change that are not ours, in words. New names and steered ones are always allowed."""
     return tuple(
-        f"{item.after.name} {item.after.record_type}"
+        item.after.label
         for item in changes
-        if item.before is not None and (fence is None or (zone, application, *item.after.key) not in owned)
+        if item.before is not None
+        and not item.before.steered
+        and (fence is None or (zone, application, *item.after.key) not in owned)
     )

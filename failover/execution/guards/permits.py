@@ -39,7 +39,7 @@ RULES_ASKED = (
     "lease", "epoch", "journal", "doubt", "halted", "aborted", "paused", "frozen", "warm-up", "no-evidence", "stale-evidence",
     "still-serving", "off-plan", "order", "absolute", "velocity", "share-per-step", "control-plane",
     "add-before-remove", "capacity-floor", "shed", "single-writer", "not-ours", "conflict", "absence", "data", "never-empty", "own-names", "unknown-endpoint", "dead-endpoint",
-    "serving-member",
+    "serving-member", "still-answered",
 )  # fmt: skip
 """What `grant` asks of a change (those that do not concern its kind have nothing to say)."""
 RULES_OF_A_FENCE = ("lease", "epoch", "journal", "doubt", "off-plan")

@@ -11,10 +11,11 @@ from failover.model.ids import ApplicationName, ClusterName, Subject, ZoneName
 from failover.model.journal import Intent, RecordsChange, Run
 from failover.model.owned_names import not_adopted
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Application, ClusterEntry, DNSName, OnShortage, Publish
+from failover.model.policy import Application, ClusterEntry, OnShortage
 from failover.model.reasons import Refusal
-from failover.model.records import RecordChange, RecordType, ZoneChange
+from failover.model.records import RecordChange, RecordType, ZoneChange, changes_members
 from failover.model.verdict import VerdictKind
+from failover.model.zones import DNSName, Publish
 from failover.planner.intermittent import only_if_carried
 
 CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY)
@@ -106,9 +107,7 @@ def _names(
     zone = next((zone for zone in situation.policy.zones if zone.name == change.zone), None)
     name = _dns_name(item, application, change.zone)
     if name is None or zone is None:
-        yield refuse(
-            "own-names", f"{after.name} {after.record_type} is not a name of {application.name} in this zone"
-        )
+        yield refuse("own-names", f"{after.label} is not a name of {application.name} in this zone")
         return
     apex = absolute_name(zone.apex)
     held = absolute_name(after.name)
@@ -116,12 +115,16 @@ def _names(
         yield refuse("own-names", f"{after.name} does not lie in zone {zone.apex}")
     if held == apex and after.record_type is RecordType.CNAME:
         yield refuse("own-names", f"a CNAME at the apex of {zone.apex} would hide its NS and SOA")
+    if item.before is not None and item.before.unwritable:
+        yield refuse("own-names", f"{after.label} cannot be changed: {item.before.unwritable}")
+    if after.steered and (sentence := changes_members(item)):
+        yield refuse("own-names", f"{after.label}: {sentence}")
     if item.before is not None and item.before.key != after.key:
         yield refuse("own-names", f"{item.before.name} would become {after.name}")
 
 
 def _dns_name(item: RecordChange, application: Application, zone: ZoneName | None = None) -> DNSName | None:
-    """The policy's entry for a record set, in one zone or in any. Policies name A, AAAA and CNAME records only."""
+    """The policy's entry for a record set, in one zone or in any. Policies name A, AAAA and CNAME records only, or steer them."""
     key = (absolute_name(item.after.name), item.after.record_type)
     return next(
         (
@@ -137,7 +140,7 @@ def _values(
     item: RecordChange, application: Application, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
     kind = item.after.record_type
-    what = f"{item.after.name} {kind}"
+    what = item.after.label
     if len(item.after.weights) not in (0, len(item.after.values)):
         yield refuse("never-empty", f"{what} would hold values without a weight")
         return
@@ -154,15 +157,23 @@ def _values(
             names = ", ".join(entry.name for entry in owners)
             yield refuse("dead-endpoint", f"{value} in {what} belongs to {names}, which no longer serves")
     leaving = [entry for value in before - after for entry in _owners(value, kind, situation)]
+    staying = [entry for value in after for entry in _owners(value, kind, situation)]
+    if (
+        item.after.steered
+        and all(_gone(one, situation) for one in staying)
+        and not all(_gone(one, situation) for one in leaving)
+    ):
+        yield refuse("never-empty", f"{what} would lose the last member that serves")
     holds = application.on_shortage is OnShortage.HOLD  # then even a dead address waits for the floor
     idle = run.plan.run_kind in CONVERGING and all(
         (_gone(entry, situation) and not holds) or _serves_nobody(entry, application, run, situation)
         for entry in leaving
     )
     if before - after and needs_ready_replicas(run.plan) and not idle:
-        remaining = {entry.name for value in after for entry in _owners(value, kind, situation)}
-        yield from _capacity_refusals(remaining, application, run, situation)
+        yield from _capacity_refusals({entry.name for entry in staying}, application, run, situation)
     for value in sorted(before - after):
+        if item.before is not None and item.before.is_standby(value):
+            continue  # it gives back the clients that it took for another
         owners = _owners(value, kind, situation)
         if not owners:
             yield refuse(
@@ -190,6 +201,8 @@ def _owners(value: str, kind: RecordType, situation: GuardContext) -> tuple[Clus
 
 def endpoint_values(entry: ClusterEntry, kind: RecordType) -> tuple[str, ...]:
     """The addresses or the name that a record set of this type publishes for a cluster."""
+    if kind is RecordType.STEERED:
+        return (entry.name,)
     if kind is RecordType.A:
         return entry.ipv4
     if kind is RecordType.AAAA:

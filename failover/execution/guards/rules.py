@@ -99,10 +99,11 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("published", "I13", BY_NAME, "objects are not deleted while names send clients to them"),
     # single changes of record sets
     ("never-empty", "I13", FIRM, "a record set is never left without an address"),
-    ("own-names", "I14", FIRM, "only names of the policy are changed; never NS, SOA or DS records"),
+    ("own-names", "I14", FIRM, "only names of the policy are changed, and of a steered one only the weights or checks of clusters' members; never NS, SOA or DS records"),
     ("unknown-endpoint", "I14", FIRM, "only endpoints of the fleet are published"),
     ("dead-endpoint", "I13", BY_NAME, "no cluster that is down is published"),
     ("serving-member", "I13", BY_NAME, "a cluster that serves stays in DNS unless the run moves away from it"),
+    ("still-answered", "I15", BY_NAME, "a cluster keeps its replicas while name servers answer with its member of a steered name"),
 )  # fmt: skip
 
 RULES = {

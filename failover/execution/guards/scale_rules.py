@@ -129,6 +129,8 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
     part = next((one for one in run.plan.applications if one.application == step.application), None)
     if application is None or part is None:
         return
+    if situation.readiness.answered:
+        yield refuse("still-answered", situation.readiness.answered, application=application.name)
     yield from unproven_refusal(application, run.plan, situation)
     rows = [row for row in part.placements if row.after > 0]
     yield from capacity_floor_refusal(application, part.demand, rows, situation, without=step.cluster)

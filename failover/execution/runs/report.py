@@ -305,5 +305,5 @@ def _sentence(run: Run, event: object) -> str:
 def _what(run: Run, step_id: StepId) -> str:
     step = next((item for item in run.plan.steps if item.id == step_id), None)
     if isinstance(step, ChangeRecordsStep):
-        return ", ".join(f"{change.after.name} {change.after.record_type}" for change in step.changes)
+        return ", ".join(change.after.label for change in step.changes)
     return str(step_id)

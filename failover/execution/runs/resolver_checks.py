@@ -9,9 +9,9 @@ from datetime import datetime, timedelta
 
 from failover.model.ids import RunId, StepId, ZoneName
 from failover.model.journal import Run, StepState
-from failover.model.policy import Zone
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep
+from failover.model.zones import Zone
 
 MARGIN_S = 5.0
 """Added to the old TTL: a resolver may have cached the old answer just before the last server changed."""

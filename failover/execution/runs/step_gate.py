@@ -30,7 +30,15 @@ from failover.model.steps import (
 )
 
 WAITING = frozenset(
-    {"aborted", "velocity", "add-before-remove", "capacity-floor", "control-plane", "dead-endpoint"}
+    {
+        "aborted",
+        "velocity",
+        "add-before-remove",
+        "capacity-floor",
+        "control-plane",
+        "dead-endpoint",
+        "still-answered",
+    }
 )
 """Refusals by guards that may pass: the step waits, for `PATIENCE_S` at most. Any other refusal fails it."""
 

@@ -22,11 +22,9 @@ from failover.model.policy import (
     Application,
     ClusterEntry,
     DataProbe,
-    DNSName,
     FenceMode,
     Fleet,
     Mode,
-    NameServer,
     OnShortage,
     PlacementRule,
     Policy,
@@ -36,11 +34,11 @@ from failover.model.policy import (
     Workload,
     WorkloadRef,
     Writers,
-    Zone,
 )
 from failover.model.records import RecordType
 from failover.model.replicas import ReplicaMode
 from failover.model.resources import Resources
+from failover.model.zones import DNSName, NameServer, Zone
 
 CLUSTER_LOCATIONS = (
     ("alpha", "north", "north-a", "north-a1"),

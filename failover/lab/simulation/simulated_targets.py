@@ -10,9 +10,10 @@ from failover.model.ids import Epoch, IntentId
 from failover.model.inventory import WorkloadState
 from failover.model.objects import ObjectRef
 from failover.model.permit import Permit
-from failover.model.policy import WorkloadRef, Zone
+from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.records import ZoneChange
+from failover.model.zones import Zone
 
 from . import trace
 from .controller_processes import ControllerProcess

@@ -1,5 +1,6 @@
 """A DNS zone in memory, with the preconditions, errors and delays of `RFC2136Zone`. It needs no sockets."""
 
+from failover.model.members import Fallback
 import asyncio
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -14,7 +15,6 @@ from failover.model.fences import fence_text, foreign_fence
 from failover.model.ids import ApplicationName
 from failover.model.inventory import RightProblem
 from failover.model.permit import Permit
-from failover.model.policy import Zone
 from failover.model.ports import Clock
 from failover.model.records import (
     CAPABILITIES,
@@ -27,6 +27,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
+from failover.model.zones import Zone
 
 TSIG_FUDGE_S = 300.0
 
@@ -185,6 +186,7 @@ class TwinZone:
 
     def __init__(self, world: ZoneWorld, *, delay_s: float = 0.002) -> None:
         self.name = world.zone.name
+        self.private = False
         self._world = world
         self._zone = world.zone
         self._clock = world.clock
@@ -292,6 +294,11 @@ class TwinZone:
             )
             for resolver in self._zone.resolvers
         )
+
+    async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
+        """Plain records have no members."""
+        del record_sets
+        return ()
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
         """Report the problems that the active faults cause."""

@@ -4,21 +4,24 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.dns_names import absolute_name, canonical_value, memory_name
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Application, DNSName, Policy, WorkloadRef
+from failover.model.policy import Application, Policy, WorkloadRef
+from failover.model.records import RecordSet
 from failover.model.snapshot import Snapshot
 from failover.model.text import counted, some
+from failover.model.zones import DNSName
 from failover.planner.failback.failback import placed_in, workload_returns
 from failover.planner.failback.returns import WorkloadFailback
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.intended.names import Duties, Duty, duties_of, intended_values, owners_of, should_leave
+from failover.planner.intended.members import intended_answers, intended_set, switched_on
+from failover.planner.intended.names import Duties, Duty, duties_of, owners_of, should_leave
 from failover.planner.intended.shortage import missing_replicas, torn_now
 from failover.planner.intended.versions import VERSION, intended_release, lacking_in, plan_renewal
 from failover.planner.records.ramp import light_values
-from failover.planner.records.record_changes import current_set, is_ours, values_of
+from failover.planner.records.record_changes import current_set, is_ours, switches, unwritable, values_of
 from failover.planner.together.groups import runs_in_each
 from failover.planner.together.returning import keep_whole
 from failover.planner.together.torn import torn_sentence
@@ -103,7 +106,9 @@ def _intended(
             for item in returns
         },
         names={
-            name: intended_values(fleet, name, duties) for name in application.dns if name.zone in fleet.zones
+            name: intended_answers(fleet, application, name, duties)
+            for name in application.dns
+            if name.zone in fleet.zones
         },
     )
 
@@ -116,7 +121,7 @@ def _of_name(
     fleet: FleetView, application: Application, name: DNSName, goal: frozenset[str], duties: Duties
 ) -> Iterator[Difference]:
     held = current_set(fleet, name)
-    current, what = values_of(name, held), f"{absolute_name(name.name)} {name.record_type}"
+    current, what = values_of(name, held), name.label
     ours = is_ours(fleet, application.name, name)
     command = _sync(application) if ours else f"failover dns adopt {name.zone}"
 
@@ -136,6 +141,9 @@ def _of_name(
     def clusters(values: frozenset[str]) -> list[ClusterName]:
         return sorted({one for value in values for one in owners_of(fleet, name, value)})
 
+    if refusal := unwritable(fleet, application.name, name):
+        command, goal = f"failover dns discover {name.zone}", current
+        yield difference("name-unwritable", refusal.sentence, command)
     if held is None:
         if goal:
             yield difference(
@@ -148,6 +156,19 @@ def _of_name(
         return
     if not ours and not clusters(current):
         return  # it leads to something else, which is not ours to replace
+    on = (
+        switched_on(fleet, application, held, duties)
+        if switches(name, held) and not _is_moving(fleet, application)
+        else []
+    )
+    if on:
+        sentence = f"{what} sends clients to {some(clusters(frozenset(on)))} again, which was moved away from: somebody has switched it on"
+        sentence = (
+            sentence
+            if set(on) & current
+            else f"somebody has switched {some(on)} on again in {what}, which was moved away from"
+        )
+        yield difference("member-on", sentence, command if refusal else f"failover dns repair {name.zone}")
     whys = {
         value: [_why_not(fleet, application, name, duties, one) for one in owners_of(fleet, name, value)]
         for value in sorted(current)
@@ -167,9 +188,9 @@ def _of_name(
         )
         remedy = (
             f"failover evacuate cluster/{first}"
-            if lost and ours
+            if lost and ours and not refusal
             else command
-            if goal != current
+            if goal != current or refusal
             else f"failover explain {application.name}"
         )
         more = f" (and {len(failing) - 1} more)" if len(failing) > 1 else ""
@@ -177,7 +198,9 @@ def _of_name(
             "dead-address", f"{what} sends clients to {first}, which {why}{more}", remedy, tuple(failing)
         )
     if departed := [
-        one for one in clusters(current - goal) if one not in failing and should_leave(name, duties, one)
+        one
+        for one in clusters(current - goal - set(on))
+        if one not in failing and should_leave(name, duties, one) and not held.is_standby(one)
     ]:
         yield difference(
             "name-holds", f"{what} holds {some(departed)}, which the policy does not list for it"
@@ -187,7 +210,29 @@ def _of_name(
     elif light := [
         one for one in clusters(light_values(fleet, name, held)) if duties.get(one) is Duty.SERVES
     ]:
-        yield difference("name-lacks", f"{what} gives {some(light)} less weight than other clusters")
+        yield difference("name-lacks", f"{what} gives {some(light)} less than its resting weight")
+    elif (
+        switches(name, held)
+        and not refusal
+        and (left := _left_switched(fleet, application, name, held, duties))
+    ):
+        yield difference("name-lacks", f"{what} has {some(left)} switched, although no open move needs that")
+
+
+def _left_switched(
+    fleet: FleetView, application: Application, name: DNSName, held: RecordSet, duties: Duties
+) -> list[str]:
+    """Standbys that are still raised, and secondaries that are still off."""
+    goal = intended_set(fleet, application, name, held, duties)
+    return [
+        one
+        for one in held.values
+        if held.is_standby(one) and goal.resting_weight(one) == goal.weight_of(one) != held.weight_of(one)
+    ]
+
+
+def _is_moving(fleet: FleetView, application: Application) -> bool:
+    return any(name == application.name for name, _ in fleet.snapshot.busy)
 
 
 def _of_former_names(fleet: FleetView, application: Application) -> Iterator[Difference]:
@@ -199,7 +244,10 @@ def _of_former_names(fleet: FleetView, application: Application) -> Iterator[Dif
             (absolute_name(one.name), one.record_type.value) == (name, kind) for one in listed
         ):
             continue
-        values = (canonical_value(held.record_type, value) for value in held.values)
+        if held.steered:
+            yield from _of_former_members(owner, zone, held)
+            continue
+        values = (canonical_value(held.record_type, value) for value in held.answered)
         clusters = sorted(
             {one for value in values for one in fleet.owners.get((held.record_type, value), ())}
         )
@@ -216,6 +264,19 @@ def _of_former_names(fleet: FleetView, application: Application) -> Iterator[Dif
                 command=f"failover dns status {zone}",
                 failing=dead,
             )
+
+
+def _of_former_members(owner: ApplicationName, zone: str, held: RecordSet) -> Iterator[Difference]:
+    """A steered name is its owner's again once it has left the policy, unless members are still switched."""
+    if switched := [one.value for one in held.resting if not one.overwritten]:
+        yield Difference(
+            code="name-dropped",
+            subject=f"{zone}/{held.name}/{held.record_type}",
+            application=owner,
+            sentence=f"{held.name} has left the policy with {some(switched)} still switched; list it there again until the "
+            f"failback, or set what the TXT record {memory_name(*held.key)} remembers",
+            command=f"failover dns status {zone}",
+        )
 
 
 def _left_behind(fleet: FleetView, application: Application) -> Iterator[Difference]:

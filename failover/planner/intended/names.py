@@ -6,8 +6,9 @@ from enum import Enum
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
-from failover.model.policy import Application, DNSName, Workload, WorkloadRef
+from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.records import RecordType
+from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
 from failover.planner.records.record_changes import current_set, publishes_one, values_of

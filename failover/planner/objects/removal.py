@@ -8,7 +8,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from failover.model.deletion import holds_data, runs_pods
-from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.objects import ObjectAction, Standing
 from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
@@ -211,7 +210,7 @@ def _published(fleet: FleetView, application: Application, clusters: set[Cluster
             continue
         if served := clusters_behind(fleet, name) & clusters:
             where = ", ".join(sorted(served))
-            found.append(f"{absolute_name(name.name)} {name.record_type} (to {where})")
+            found.append(f"{name.label} (to {where})")
     if not found:
         return None
     refusal = Refusal(

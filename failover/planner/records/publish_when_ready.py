@@ -5,6 +5,7 @@ from collections.abc import Collection
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ZoneName
 from failover.model.records import RecordChange, RecordSet
+from failover.planner.records.switching import with_weights, without
 
 Changes = tuple[tuple[ZoneName, RecordChange], ...]
 
@@ -21,12 +22,16 @@ def split_by_readiness(
     for zone, change in changes:
         held = _values(change.before)
         waiting = {
-            value for value in change.after.values if _canonical(change.after, value) in set(unready) - held
+            value for value in change.after.answered if _canonical(change.after, value) in set(unready) - held
         }
-        first = _without(change.after, waiting)
+        first = _without(change, waiting)
         if not waiting:
             now.append((zone, change))
-        elif _values(first) == held or _values(first).isdisjoint(served):
+        elif (
+            _values(first) == held
+            or not waiting.isdisjoint(first.answered)
+            or _values(first).isdisjoint(served)
+        ):
             later.append((zone, change))
         else:
             now.append((zone, RecordChange(before=change.before, after=first)))
@@ -39,15 +44,12 @@ def _canonical(item: RecordSet, value: str) -> str:
 
 
 def _values(item: RecordSet | None) -> frozenset[str]:
-    return frozenset(_canonical(item, value) for value in item.values) if item else frozenset()
+    return frozenset(_canonical(item, value) for value in item.answered) if item else frozenset()
 
 
-def _without(item: RecordSet, values: Collection[str]) -> RecordSet:
-    kept = [index for index, value in enumerate(item.values) if value not in values]
-    return RecordSet(
-        name=item.name,
-        record_type=item.record_type,
-        ttl=item.ttl,
-        values=tuple(item.values[index] for index in kept),
-        weights=tuple(item.weights[index] for index in kept) if item.weights else (),
-    )
+def _without(change: RecordChange, values: Collection[str]) -> RecordSet:
+    """The new record set without these values. Those that are switched by their weight keep the old one."""
+    old = change.before.values if change.before is not None else ()
+    first = without(change.after, [value for value in values if value not in old])
+    stay = {value: change.before.weight_of(value) for value in values if change.before and value in old}
+    return with_weights(first, stay) if stay else first

@@ -12,21 +12,34 @@ from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName, StepId, ZoneName
 from failover.model.owned_names import not_adopted
 from failover.model.plan import RunKind
-from failover.model.policy import Application, DNSName
+from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.records import RecordChange, RecordSet
+from failover.model.records import WHOLE, RecordChange, RecordSet
 from failover.model.steps import Step
+from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
+from failover.planner.intended.members import intended_set
 from failover.planner.intended.names import Duties, intended_values, owners_of
 from failover.planner.records.record_changes import (
-    WHOLE,
     current_set,
     is_ours,
     publishes_one,
     record_set,
+    switches,
     unreadable_beside,
+    unwritable,
     values_of,
+    with_policy_ttl,
     zone_unreadable,
+)
+from failover.planner.records.switching import (
+    client_shares,
+    cluster_values,
+    is_weighted,
+    part_of,
+    raised,
+    shares_sentence,
+    with_weights,
 )
 from failover.planner.steps.builder import WAIT_MARGIN_S, Builder, ids, old_ttl_s
 
@@ -73,17 +86,27 @@ def plan_ramp(
     notes: list[str] = []
     held_back: list[Refusal] = []
     for name in application.dns:
-        what, concerned = (
-            f"{absolute_name(name.name)} {name.record_type}",
-            fleet.sources.intersection(name.clusters),
-        )
+        what, concerned = name.label, fleet.sources.intersection(name.clusters)
         if name.zone not in fleet.zones:
             if (note := unreadable_beside(fleet, application, name)) is not None:
                 notes.append(note)
             elif concerned or not fleet.sources:
                 held_back.append(zone_unreadable(application.name, name.zone))
             continue
-        way = _way(fleet, application, name, intended_values(fleet, name, duties, may_leave))
+        if refusal := unwritable(fleet, application.name, name):
+            if concerned and _left_by_a_run(fleet, name):
+                held_back.append(refusal)
+            else:
+                notes.append(refusal.sentence)
+            continue
+        held = current_set(fleet, name)
+        if held is not None and switches(name, held):
+            way = _switched_way(
+                fleet, application, name, intended_set(fleet, application, name, held, duties, may_leave)
+            )
+            notes += _switching_notes(fleet, application, way)
+        else:
+            way = _way(fleet, application, name, intended_values(fleet, name, duties, may_leave))
         if way.stages and not is_ours(fleet, application.name, name):
             refusal = not_adopted(application.name, name.zone, (what,))
             changed = values_of(name, way.held) ^ values_of(name, way.stages[-1])
@@ -100,7 +123,7 @@ def plan_ramp(
         return Ramp(refusal=held_back[0])
     net = tuple((way.name.zone, RecordChange(before=way.held, after=way.stages[-1])) for way in ways)
     return Ramp(
-        stages=_stages(application, ways),
+        stages=_stages(fleet, application, ways),
         net=net,
         notes=tuple(notes),
         held_back=tuple(dict.fromkeys(held_back)),
@@ -124,7 +147,7 @@ def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozen
     ]
     order = sorted(_in_turn(clusters), key=lambda value: value not in current)
     home = frozenset(order)
-    if not goal or (goal == current and not coming):
+    if not goal or (goal == current and not coming and not (held and held.resting)):
         return _RecordRamp(name=name, held=held, home=home, stages=())
     others = len(current - home)
     if publishes_one(name) or not coming or fleet.request.run_kind is RunKind.DEPLOY:
@@ -138,14 +161,76 @@ def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozen
     return _RecordRamp(name=name, held=held, home=home, stages=(*parts, record_set(name, goal)))
 
 
-def light_values(fleet: FleetView, name: DNSName, held: RecordSet | None) -> frozenset[str]:
-    """Values of clusters that have less weight than others, as after a return that was stopped."""
-    if held is None or not held.weights:
-        return frozenset()
-    pairs = zip(held.values, held.weights, strict=True)
-    light = (
-        canonical_value(name.record_type, value) for value, weight in pairs if weight < max(held.weights)
+def _left_by_a_run(fleet: FleetView, name: DNSName) -> bool:
+    """Whether a run has changed the name, so that a failback has to change it again."""
+    held, key = current_set(fleet, name), (absolute_name(name.name), name.record_type.value)
+    return bool(held and held.resting) or any(one.key == key for one in fleet.snapshot.written)
+
+
+def _switched_way(fleet: FleetView, application: Application, name: DNSName, goal: RecordSet) -> _RecordRamp:
+    """Each stage gives the returning values a share of their resting weight, and takes as much from raised standbys."""
+    held = current_set(fleet, name)
+    assert held is not None
+    home = frozenset(value for value in goal.values if goal.weight_of(value) > held.weight_of(value))
+    if goal.same_data(held):
+        return _RecordRamp(name=name, held=held, home=home, stages=())
+    staged = (
+        is_weighted(held)
+        and home
+        and set(held.answered) - home
+        and fleet.request.run_kind is not RunKind.DEPLOY
     )
+    parts = [_stage(held, goal, home, Fraction(percent, 100)) for percent in _percents(application) if staged]
+    return _RecordRamp(
+        name=name, held=held, home=home, stages=tuple(with_policy_ttl(name, one) for one in (*parts, goal))
+    )
+
+
+def _stage(held: RecordSet, goal: RecordSet, home: frozenset[str], share: Fraction) -> RecordSet:
+    """A share of a small weight may be 0: that stage then changes nothing."""
+    wanted = {
+        value: weight
+        for value in home
+        if (weight := part_of(goal.weight_of(value), share)) > held.weight_of(value)
+    }
+    if not wanted:
+        return held
+    back, due = (
+        sum(Fraction(weights[value]) - Fraction(held.weight_of(value)) for value in weights)
+        for weights in (wanted, {value: goal.weight_of(value) for value in home})
+    )
+    new = goal.resting_weight(min(home.difference(held.values), default=""))
+    for value in raised(held):
+        spare = held.weight_of(value) - goal.weight_of(value)
+        wanted[value] = goal.weight_of(value) + part_of(spare, 1 - Fraction(back) / Fraction(due))
+    return with_weights(held, wanted, new)
+
+
+def _switching_notes(fleet: FleetView, application: Application, way: _RecordRamp) -> list[str]:
+    held, notes = way.held, list[str]()
+    if held is None or not fleet.sources:
+        return notes
+    if way.stages and not is_weighted(held) and way.home.intersection(way.stages[-1].answered):
+        notes.append(
+            f"{held.label} has {held.routing} records, which are on or off: its clients return in one stage"
+        )
+    if way.stages and held.steered:
+        notes.append(shares_sentence(fleet, application, way.stages[-1]))
+    own = cluster_values(fleet, held)
+    return notes + [
+        f"{value} is a standby in {held.label}, so no clients return to it"
+        for value, clusters in own.items()
+        if held.is_standby(value)
+        and fleet.sources.issuperset(clusters)
+        and value not in (way.stages or (held,))[-1].answered
+    ]
+
+
+def light_values(fleet: FleetView, name: DNSName, held: RecordSet | None) -> frozenset[str]:
+    """Values of clusters that have only a part of their resting weight, as after a return that was stopped."""
+    if held is None:
+        return frozenset()
+    light = (one.value for one in held.resting if 0 < held.weight_of(one.value) < one.weight)
     return frozenset(value for value in light if (name.record_type, value) in fleet.owners)
 
 
@@ -214,30 +299,27 @@ def _in_turn(homes: list[tuple[str, ...]]) -> list[str]:
     return list(dict.fromkeys(turns))
 
 
-def _share(after: RecordSet, home: frozenset[str]) -> int:
+def _share(fleet: FleetView, application: Application, after: RecordSet, home: frozenset[str]) -> int:
     """Percent of clients that go to the home addresses: by weight, or by number of addresses."""
-    weights = after.weights or (1,) * len(after.values)
-    kind = after.record_type
-    mine = sum(
-        weight
-        for value, weight in zip(after.values, weights, strict=True)
-        if canonical_value(kind, value) in home
+    shares = client_shares(fleet, application, after).items()
+    return round(
+        100 * sum(share for value, share in shares if canonical_value(after.record_type, value) in home)
     )
-    return round(100 * mine / sum(weights))
 
 
 def _describe_stage(way: _RecordRamp, after: RecordSet, share: int) -> str:
     if after.weights:
-        return f"{after.name} {after.record_type} sends {share} % of clients to the returning clusters, by weight"
+        how = ", by weight" if is_weighted(after) else ""
+        return f"{after.label} sends {share} % of clients to the returning clusters{how}"
     count = len(values_of(way.name, after) & way.home)
-    return f"{after.name} {after.record_type} publishes {count} of {len(way.home)} returning addresses, {share} % of all"
+    return f"{after.label} publishes {count} of {len(way.home)} returning addresses, {share} % of all"
 
 
 def _key(way: _RecordRamp) -> tuple[str, str, str]:
     return (way.name.zone, way.name.name, way.name.record_type)
 
 
-def _stages(application: Application, ways: list[_RecordRamp]) -> tuple[Stage, ...]:
+def _stages(fleet: FleetView, application: Application, ways: list[_RecordRamp]) -> tuple[Stage, ...]:
     """The stages of all names together, without those that change nothing."""
     stages: list[Stage] = []
     held: dict[tuple[str, str, str], RecordSet | None] = {_key(way): way.held for way in ways}
@@ -252,11 +334,15 @@ def _stages(application: Application, ways: list[_RecordRamp]) -> tuple[Stage, .
             key = _key(way)
             before = held[key]
             values = values_of(way.name, after)
-            if values == values_of(way.name, before) and before and after.weights == before.weights:
+            if (
+                values == values_of(way.name, before)
+                and before
+                and (after.weights, after.resting) == (before.weights, before.resting)
+            ):
                 continue
             held[key] = after
             zones[way.name.zone] = (*zones.get(way.name.zone, ()), RecordChange(before=before, after=after))
-            share = _share(after, way.home)
+            share = _share(fleet, application, after, way.home)
             real[way.name.zone] = max(share, real.get(way.name.zone, 0))
             said.append(_describe_stage(way, after, share))
         if zones:

@@ -1,20 +1,20 @@
 """Plans the record changes that take the sources out of DNS and bring in the clusters that carry the application."""
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
 from fractions import Fraction
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
-from failover.model.owned_names import not_adopted
+from failover.model.members import Resting
+from failover.model.owned_names import not_adopted, why_unwritable
 from failover.model.plan import RunKind
-from failover.model.policy import Application, DNSName, Publish
+from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.records import RecordChange, RecordSet, RecordType
+from failover.model.records import WHOLE, RecordChange, RecordSet, RecordType
+from failover.model.zones import DNSName, Publish
 from failover.planner.fleet_view import FleetView
-
-WHOLE = 100
-"""Weight of a value with its full share; a staged return starts lower."""
+from failover.planner.records.switching import away_from_sources, client_shares, shares_sentence
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,10 +29,8 @@ class Traffic:
     refusal: Refusal | None = None
     held_back: tuple[Refusal, ...] = ()
 
-    @property
-    def failing(self) -> Fraction:
-        """The share of clients that reach an address which is about to leave; of the name where it is smallest."""
-        return min((_leaving_share(change) for _, change in self.changes), default=Fraction(0))
+    failing: Fraction = Fraction(0)
+    """The share of clients that reach an address which is about to leave; of the name where it is smallest."""
 
 
 def by_zone(changes: Iterable[tuple[ZoneName, RecordChange]]) -> dict[ZoneName, tuple[RecordChange, ...]]:
@@ -48,10 +46,12 @@ def plan_traffic(
     application: Application,
     added: frozenset[ClusterName],
     takes_traffic: Callable[[ClusterName], bool],
+    carry: Callable[[Collection[ClusterName]], bool] = bool,
 ) -> Traffic:
     """Takes the sources out of the application's record sets and brings in the clusters that carry it.
 
     `added`: clusters that get replicas by this plan. `takes_traffic(cluster)`: it may be added to a record set.
+    `carry(clusters)`: they can serve all clients without a standby.
 
     Each name goes by itself: one whose zone cannot be read, or that would lose its last serving cluster, keeps its values,
     and the plan says so. A drain changes all names or none (I13).
@@ -77,23 +77,33 @@ def plan_traffic(
             else:
                 notes[note] = None
             continue
+        if refusal := unwritable(fleet, application.name, name):
+            if fleet.sources.intersection(name.clusters):
+                stuck[refusal] = None
+            continue
         before = current_set(fleet, name)
         for value in foreign_values(fleet, name, before):
-            notes[
-                f"{absolute_name(name.name)} {name.record_type} holds {value}, which belongs to no cluster; it stays"
-            ] = None
-        after = _next_values(fleet, name, before, takes_traffic, serves)
+            notes[f"{name.label} holds {value}, which belongs to no cluster; it stays"] = None
+        after = _next_set(fleet, name, before, takes_traffic, serves, carry)
         if after is None:
             continue
         if not is_ours(fleet, application.name, name):
-            stuck[not_adopted(application.name, name.zone, (_text(name),))] = None
+            stuck[not_adopted(application.name, name.zone, (name.label,))] = None
             continue
-        answering = {value for value in after if is_served(fleet, name, value, serves)}
-        if not answering:
-            stuck[_nobody_left(application.name, name, before, after)] = None
+        had = values_of(name, before)
+        answering = {
+            value
+            for value in after.answered
+            if is_served(fleet, name, value, serves)
+            and (value in had or is_served(fleet, name, value, takes_traffic))
+        }
+        if not answering and values_of(name, after) != had:
+            stuck[_nobody_left(application.name, name, before, values_of(name, after))] = None
             continue
         served |= answering
-        changes.append((name.zone, RecordChange(before=before, after=record_set(name, after))))
+        changes.append((name.zone, RecordChange(before=before, after=after)))
+        if after.steered:
+            notes[shares_sentence(fleet, application, after)] = None
     if stuck and (not changes or not fleet.unplanned):
         return Traffic(notes=tuple(notes), refusal=next(iter(stuck)))
     return Traffic(
@@ -101,18 +111,38 @@ def plan_traffic(
         served=frozenset(served),
         notes=(*notes, *(refusal.sentence for refusal in stuck)),
         held_back=tuple(stuck),
+        failing=min(
+            (_leaving_share(fleet, application, one) for _, one in changes if _moves_clients(one)),
+            default=Fraction(0),
+        ),
     )
 
 
-def _leaving_share(change: RecordChange) -> Fraction:
+def _moves_clients(change: RecordChange) -> bool:
+    """False where only a secondary is switched."""
+    return change.before is None or change.before.answered != change.after.answered
+
+
+def _leaving_share(fleet: FleetView, application: Application, change: RecordChange) -> Fraction:
     """The share of answers that hold a value which the change removes."""
-    if change.before is None or not change.before.values:
-        return Fraction(0)
-    weights = change.before.weights or (1,) * len(change.before.values)
-    shares = dict(zip(change.before.values, weights, strict=True))
-    kept = set(change.after.answered)
-    gone = sum(weight for value, weight in shares.items() if value not in kept)
-    return Fraction(gone, sum(weights) or 1)
+    shares = client_shares(fleet, application, change.before) if change.before is not None else {}
+    return sum((share for value, share in shares.items() if value not in change.after.answered), Fraction(0))
+
+
+def switches(name: DNSName, held: RecordSet) -> bool:
+    """Whether the values of a name are switched off and on by their weights, and not removed and added."""
+    return held.steered or (name.weighted and held.has_owners_weights)
+
+
+def unwritable(fleet: FleetView, application: ApplicationName, name: DNSName) -> Refusal | None:
+    """Refuses a name whose records failover cannot change. The zone must have been read."""
+    held = current_set(fleet, name)
+    why = why_unwritable(
+        name, held, fleet.record_sets.get((name.zone, absolute_name(name.name), RecordType.CNAME.value))
+    )
+    if not why:
+        return None
+    return Refusal(code="unwritable", sentence=why, application=application, overridable=False)
 
 
 def current_set(fleet: FleetView, name: DNSName) -> RecordSet | None:
@@ -121,7 +151,7 @@ def current_set(fleet: FleetView, name: DNSName) -> RecordSet | None:
 
 
 def record_set(name: DNSName, values: frozenset[str], weights: Mapping[str, int] | None = None) -> RecordSet:
-    """A record set with these values and the policy's TTL. `weights`: where they are not all equal."""
+    """A record set with these values and the policy's TTL. `weights`: of those that are on their way back."""
     ordered = tuple(sorted(values))
     shares = tuple((weights or {}).get(value, WHOLE) for value in ordered) if name.weighted else ()
     return RecordSet(
@@ -130,13 +160,20 @@ def record_set(name: DNSName, values: frozenset[str], weights: Mapping[str, int]
         ttl=name.ttl,
         values=ordered,
         weights=shares,
+        resting=tuple(
+            Resting(value=value, weight=WHOLE)
+            for value, one in zip(ordered, shares, strict=False)
+            if one != WHOLE
+        ),
     )
 
 
 def values_of(name: DNSName, held: RecordSet | None) -> frozenset[str]:
-    """Its values in canonical form."""
+    """The values that its clients get, in canonical form."""
     return (
-        frozenset(canonical_value(name.record_type, value) for value in held.values) if held else frozenset()
+        frozenset(canonical_value(name.record_type, value) for value in held.answered)
+        if held
+        else frozenset()
     )
 
 
@@ -190,15 +227,18 @@ def unreadable_beside(fleet: FleetView, application: Application, name: DNSName)
     if not others:
         return None
     return (
-        f"zone {name.zone} could not be read: {absolute_name(name.name)} {name.record_type} changes at "
+        f"zone {name.zone} could not be read: {name.label} changes at "
         f"{', '.join(others)} only; run `failover dns repair {name.zone}` when the zone is back"
     )
 
 
 def is_ours(fleet: FleetView, application: ApplicationName, name: DNSName) -> bool:
-    """We may write this name: it does not exist yet, or our fence stands and a change of ours created or adopted it (I14)."""
+    """We may write this name: it does not exist yet, or our fence stands and a change of ours created or adopted it (I14).
+
+    For a steered name the policy is the permission.
+    """
     zone = fleet.policy.zone(name.zone)
-    if zone.adopt or current_set(fleet, name) is None:
+    if zone.adopt or name.steered or current_set(fleet, name) is None:
         return True
     key = (name.zone, application, absolute_name(name.name), name.record_type.value)
     return fleet.zones[name.zone].fence(application) is not None and key in fleet.snapshot.owned
@@ -214,15 +254,45 @@ def zone_unreadable(application: ApplicationName, zone: ZoneName) -> Refusal:
     )
 
 
-def _text(name: DNSName) -> str:
-    return f"{absolute_name(name.name)} {name.record_type}"
-
-
 def _publishes_source(fleet: FleetView, name: DNSName) -> bool:
-    """A zone that cannot be read may hold any cluster of the name."""
-    if name.zone not in fleet.zones:
+    """A zone that cannot be read, and records that cannot be written, may lead to any cluster of the name."""
+    if name.zone not in fleet.zones or unwritable(fleet, ApplicationName(""), name):
         return bool(fleet.sources.intersection(name.clusters))
-    return bool(values_of(name, current_set(fleet, name)) & source_values(fleet, name))
+    held = current_set(fleet, name)
+    secondaries = (value for value in held.values if held.steered and held.weight_of(value)) if held else ()
+    return bool(values_of(name, held).union(secondaries) & source_values(fleet, name))
+
+
+def leads_elsewhere(fleet: FleetView, name: DNSName, held: RecordSet | None) -> bool:
+    """Whether all values of a name belong to no cluster, as the address of a global load balancer does."""
+    return held is not None and not any(
+        (name.record_type, canonical_value(name.record_type, value)) in fleet.owners for value in held.values
+    )
+
+
+def _next_set(
+    fleet: FleetView,
+    name: DNSName,
+    before: RecordSet | None,
+    takes_traffic: Callable[[ClusterName], bool],
+    serves: Callable[[ClusterName], bool],
+    carry: Callable[[Collection[ClusterName]], bool],
+) -> RecordSet | None:
+    """The record set as it should be, or None if nothing changes."""
+    if leads_elsewhere(fleet, name, before):
+        return None
+    if before is None or not switches(name, before):
+        values = _next_values(fleet, name, before, takes_traffic, serves)
+        return None if values is None else record_set(name, values)
+    after = away_from_sources(
+        fleet, name, before, takes_traffic, lambda clusters: carry(list(filter(serves, clusters)))
+    )
+    return None if after.weights == before.weights else with_policy_ttl(name, after)
+
+
+def with_policy_ttl(name: DNSName, held: RecordSet) -> RecordSet:
+    """The TTL of a steered name is its owner's."""
+    return held if name.steered else replace(held, ttl=name.ttl)
 
 
 def _next_values(
@@ -259,13 +329,10 @@ def _next_values(
 def _nobody_left(
     application: ApplicationName, name: DNSName, before: RecordSet | None, after: frozenset[str]
 ) -> Refusal:
-    held = ", ".join(before.values) if before else "nothing"
+    held = ", ".join(before.answered) if before else "nothing"
     return Refusal(
         code="empty-record-set",
-        sentence=(
-            f"{absolute_name(name.name)} {name.record_type} would be left without a serving cluster, so it keeps its "
-            f"values ({held})"
-        ),
+        sentence=(f"{name.label} would be left without a serving cluster, so it keeps its values ({held})"),
         evidence=(f"left={','.join(sorted(after)) or '-'}",),
         application=application,
         overridable=False,

@@ -7,8 +7,7 @@ from failover.model.observation import ProbeKind
 from failover.model.policy import ClusterEntry
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, zones_of
-from failover.policy.lint.applications import placed_in
-from failover.policy.lint.known_names import Known
+from failover.policy.lint.known_names import Known, placed_in
 
 ACCEPTED = range(200, 400)
 """Statuses with which an endpoint passes an HTTP or HTTPS health check."""

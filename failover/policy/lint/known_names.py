@@ -6,13 +6,14 @@ from functools import lru_cache
 from typing import Any
 
 from failover.model.dns_names import absolute_name
-from failover.model.ids import Domain, DomainKind
+from failover.model.ids import ClusterName, Domain, DomainKind
 from failover.model.policy import Fleet
 from failover.policy.compile import Parsed, compile_fleet
 from failover.policy.documents import KINDS
 from failover.policy.fields import closest, shown
 from failover.policy.fleet_index import WHOLE_FLEET, FleetIndex, by_name
 from failover.policy.marked import Marked
+from failover.policy.placing import placed_of
 
 LEVELS = (
     (DomainKind.PROVIDER, "providers"),
@@ -136,3 +137,13 @@ def clusters_with_paths(item: Parsed) -> list[tuple[tuple[str | int, ...], Any]]
                     path = ("spec", "providers", p, "regions", r, "datacenters", d, "clusters", c)
                     found.append((path, one))
     return found
+
+
+def placed_in(spec: Any, known: Known) -> frozenset[ClusterName]:
+    """Clusters in which a workload may run. If the fleet cannot be read: only those that are named directly."""
+    if known.index is not None:
+        first, *others = [placed_of(known.index, one).clusters for one in spec.placed] or [frozenset()]
+        return first.union(*others) if others else first
+    return frozenset(
+        rule.cluster for one in spec.placed for rule in one.placement if rule.cluster is not None
+    )

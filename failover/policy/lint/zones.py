@@ -39,7 +39,9 @@ def _zone(item: Parsed) -> Iterator[Problem]:
             path = ("spec", "authoritative", number)
             yield item.marked.problem(path, f"{server.address} port {server.port} is listed twice")
         seen.add((server.address, server.port))
-    if len(seen) < 2:
+    if not seen and not CAPABILITIES[spec.provider].http_api:
+        yield item.marked.problem(("spec",), "authoritative is missing: list the zone's name servers")
+    if len(seen) == 1:
         sentence = "has one authoritative server: if it fails, so does the zone"
         yield item.marked.problem(("spec", "authoritative"), sentence, warning=True)
     if not 0.1 <= spec.timeout <= 30:

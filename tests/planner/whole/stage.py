@@ -40,7 +40,6 @@ from failover.model.policy import (
     OnShortage,
     PlacementRule,
     Policy,
-    Publish,
     Workload,
     WorkloadRef,
     Writers,
@@ -49,6 +48,7 @@ from failover.model.replicas import ReplicaMode
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step, WaitReadyStep, is_change
 from failover.model.verdict import VerdictKind
+from failover.model.zones import Publish
 from failover.planner import end_preparation, plan, survivability
 from failover.planner.survival import LossOutcome
 from failover.policy.released import with_releases

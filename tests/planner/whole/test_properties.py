@@ -13,10 +13,11 @@ from hypothesis import strategies as st
 from failover.execution.runs.prepared import standing_preparations
 from failover.model.ids import ClusterName
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Mode, OnShortage, PlacementRule, Publish
+from failover.model.policy import Mode, OnShortage, PlacementRule
 from failover.model.replicas import ReplicaMode
 from failover.model.schedule import Window
 from failover.model.step_share import movable, running
+from failover.model.zones import Publish
 from tests.planner.whole.stage import App, Part, Stage
 
 NAMES = ("center", "east", "north", "south", "west")

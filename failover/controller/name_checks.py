@@ -1,0 +1,89 @@
+"""Checks the records of the policy's DNS names, for `validate --live` and `dns status`: can each be moved, and by whom."""
+
+import json
+import re
+from collections.abc import Iterator
+
+from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.inventory import RightProblem
+from failover.model.members import Member
+from failover.model.observation import ProbeKind
+from failover.model.owned_names import why_unwritable
+from failover.model.policy import Application, Policy
+from failover.model.records import CAPABILITIES, RecordSet, RecordType, ZoneState
+from failover.model.text import some
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import published_values
+
+_CHECK_TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
+
+
+def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[RightProblem]:
+    """Names that no run could move, and members whose failure only failover would notice."""
+    known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
+    for application in policy.applications:
+        for name in (one for one in application.dns if one.zone == state.zone):
+            held = state.find(absolute_name(name.name), name.record_type)
+            if why := why_unwritable(name, held, state.find(absolute_name(name.name), RecordType.CNAME)):
+                yield RightProblem(target=state.zone, sentence=why)
+            elif held is not None and held.steered:
+                yield from _unwatched(policy, application, name, held, private=private)
+            elif held is not None and known.isdisjoint(
+                canonical_value(held.record_type, one) for one in held.values
+            ):
+                sentence = (
+                    f"{name.label} leads to {some(held.values)} and to no cluster, so a failover cannot move its clients: "
+                    "correct the clusters' endpoints, or take the name out of the policy if a global load balancer moves them"
+                )
+                yield RightProblem(target=state.zone, sentence=sentence)
+
+
+def _unwatched(
+    policy: Policy, application: Application, name: DNSName, held: RecordSet, *, private: bool
+) -> Iterator[RightProblem]:
+    if not CAPABILITIES[policy.zone(name.zone).provider].health_checked:
+        return
+    for member in held.members:
+        if not member.foreign and not all(one.watched for one in member.records):
+            remedy = (
+                "Set `evaluate_target_health = true` in its alias"
+                if member.records[0].alias
+                else "Give it a health check that follows a CloudWatch alarm"
+            )
+            sentence = (
+                f"{name.label}: member {member.records[0].identifier} of {member.value} has neither a health check nor "
+                f"EvaluateTargetHealth, so nothing moves its clients while Route 53's API is away. "
+                f"{remedy if private else 'Give it a health check:'}"
+            )
+            snippet = "" if private else _terraform(policy, application, member)
+            yield RightProblem(target=name.zone, sentence=sentence, warning=True, snippet=snippet)
+
+
+def _terraform(policy: Policy, application: Application, member: Member) -> str:
+    """A health check that asks the member's target as the probe does."""
+    entry = next(one for one in policy.fleet.clusters if one.name == member.value)
+    probe, record = application.data_probe or entry.data_probe, member.records[0]
+    target, kind = record.targets[0].rstrip("."), _CHECK_TYPES.get(probe.probe, "TCP")
+    by_name = record.alias or record.record_type == RecordType.CNAME
+    fields: dict[str, object] = {
+        "fqdn" if by_name else "ip_address": target,
+        "type": kind,
+        "port": probe.port,
+    }
+    fields |= {"resource_path": probe.path} if kind != "TCP" else {}
+    fields |= {"request_interval": 10, "failure_threshold": 3}
+    label = re.sub(r"\W", "_", f"check_{application.name}_{member.value}")
+    lines = (f"  {field:17} = {_hcl(value)}" for field, value in fields.items())
+    return "\n".join(
+        (
+            f'resource "aws_route53_health_check" "{label}" {{',
+            *lines,
+            "}",
+            f"# in the member's aws_route53_record: health_check_id = aws_route53_health_check.{label}.id",
+        )
+    )
+
+
+def _hcl(value: object) -> str:
+    """A literal in which Terraform interpolates nothing."""
+    return json.dumps(value).replace("${", "$${").replace("%{", "%%{")

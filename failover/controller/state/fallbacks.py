@@ -1,0 +1,52 @@
+"""Remembers which members of steered names the name servers answer with, although they should get no clients."""
+
+from collections.abc import Sequence
+
+from failover.controller.ports import Ports
+from failover.model.ids import ZoneName
+from failover.model.members import Fallback
+from failover.model.records import RecordSet
+
+SHARED_S = 1.0
+"""Steps that ask at nearly the same time share one answer."""
+
+
+class Fallbacks:
+    """Keeps the latest answer for each zone and name."""
+
+    def __init__(self, ports: Ports) -> None:
+        self._ports = ports
+        self._found: dict[tuple[ZoneName, str], tuple[float, RecordSet, tuple[Fallback, ...]]] = {}
+        self._last_seen: dict[tuple[ZoneName, str, str], float] = {}
+
+    async def ask(self, zone: ZoneName, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
+        """Asks now, for the steered ones of these record sets."""
+        port, now = self._ports.zones.get(zone), self._ports.clock.now().mono
+        steered = [held for held in record_sets if held.steered]
+        due = [
+            held
+            for held in steered
+            if (known := self._found.get((zone, held.name))) is None
+            or known[1] != held
+            or now - known[0] >= SHARED_S
+        ]
+        if port is None:
+            return ()
+        found = await port.fallbacks(due) if due else ()
+        for held in due:
+            self._found[zone, held.name] = (now, held, tuple(one for one in found if one.name == held.name))
+        self._last_seen |= {(zone, one.name, one.cluster): now for one in found if not one.unknown}
+        return tuple(one for held in steered for one in self._found[zone, held.name][2])
+
+    def known(self, zone: ZoneName, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
+        """The certain ones of the latest answers, for members that these record sets still give no clients."""
+        return tuple(
+            one
+            for held in record_sets
+            for one in self._found.get((zone, held.name), (0.0, held, ()))[2]
+            if held.steered and not one.unknown and one.cluster not in held.answered
+        )
+
+    def seconds_since(self, zone: ZoneName, name: str, cluster: str) -> float:
+        """Since a name server was last seen to fall back to the member; infinite if it never was."""
+        return self._ports.clock.now().mono - self._last_seen.get((zone, name, cluster), float("-inf"))

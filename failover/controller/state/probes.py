@@ -1,0 +1,49 @@
+"""The probes in force. They follow from the policy, and from the load balancers to which the named members of steered names lead."""
+
+from collections.abc import Callable, Iterable
+
+from failover.controller.ports import Ports
+from failover.model.ids import ClusterName, Subject
+from failover.model.observation import ProbeDefinition
+from failover.model.policy import Policy
+from failover.model.records import ZoneState
+from failover.probes import build_definitions
+
+
+class Probes:
+    """`definitions`: every probe that vantages send. `hashes`: of each, by its key."""
+
+    def __init__(self, ports: Ports, read_ca: Callable[[str], str]) -> None:
+        self._ports, self._read_ca = ports, read_ca
+        self._targets: dict[Subject, tuple[str, ...]] = {}
+        self.definitions: tuple[ProbeDefinition, ...] = ()
+        self.hashes: dict[tuple[str, str, str], str] = {}
+
+    def define(self, policy: Policy) -> None:
+        """Raises and changes nothing if a probe names a CA bundle that is gone."""
+        self.definitions = build_definitions(policy, self._ports.api_servers, self._read_ca, self._targets)
+        self.hashes = {item.key: item.definition_hash for item in self.definitions}
+
+    def follow_members(self, policy: Policy, zones: Iterable[ZoneState]) -> bool:
+        """Whether a member leads elsewhere now. A zone that cannot be read keeps its last targets."""
+        before, self._targets = self._targets, self._targets | probe_targets(policy, zones)
+        if before != self._targets:
+            self.define(policy)
+        return before != self._targets
+
+
+def probe_targets(policy: Policy, zones: Iterable[ZoneState]) -> dict[Subject, tuple[str, ...]]:
+    """The targets of each member that `steer` names, as far as these zones show them. Those of the first name count."""
+    found: dict[Subject, tuple[str, ...]] = {}
+    states = {state.zone: state for state in zones}
+    for application in policy.applications:
+        for name in (one for one in application.dns if one.identifiers and one.zone in states):
+            held, named = states[name.zone].find(name.name, name.record_type), dict(name.identifiers)
+            for member in (one for one in held.members if one.value in named) if held else ():
+                targets = dict.fromkeys(
+                    one.rstrip(".") for record in member.records for one in record.targets
+                )
+                found.setdefault(
+                    Subject(cluster=ClusterName(member.value), application=application.name), tuple(targets)
+                )
+    return found

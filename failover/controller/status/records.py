@@ -1,0 +1,37 @@
+"""The rows of `status` about an application's DNS names: their values, and each cluster's share of the clients."""
+
+from failover.controller.state.observed import ObservedFleet
+from failover.model.policy import Application
+from failover.model.snapshot import PreparedReplicas
+from failover.model.zones import DNSName
+from failover.status.document import Record
+
+
+def record_row(
+    application: Application, name: DNSName, observed: ObservedFleet, prepared: PreparedReplicas
+) -> Record:
+    """`shares`: percent of the clients, for a name with weights or members."""
+    state = observed.zones.get(name.zone)
+    found = state.find(name.name, name.record_type) if state else None
+    row: Record = {
+        "name": name.name,
+        "type": name.record_type.value,
+        "zone": name.zone,
+        "known": state is not None,
+        "values": list(found.values) if found else [],
+        "weights": list(found.weights) if found else [],
+        "ttl": found.ttl if found else None,
+    }
+    if found is not None and found.weights:
+        replicas = {
+            str(cluster): sum(
+                (observed.asked_at(cluster, ref) or 0)
+                - (more.replicas if (more := prepared.get((cluster, ref))) else 0)
+                for ref in application.workloads_at(cluster)
+            )
+            for cluster in (application.clusters if found.steered else ())
+        }
+        shares = found.shares(replicas)
+        row["shares"] = {value: round(100 * shares.get(value, 0)) for value in found.values}
+        row["standbys"] = [value for value in found.values if found.is_standby(value)]
+    return row

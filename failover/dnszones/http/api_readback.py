@@ -1,0 +1,110 @@
+"""Reads a change back at a provider's API, for what no name server tells: weights, members, and whether it is still in progress."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from enum import Enum
+from functools import partial
+
+from failover.model.errors import TargetError
+from failover.model.records import RecordSet, ServerAnswer
+
+SETTLED_SHARE, SETTLED_FIRST_S, SETTLED_EVERY_S = 0.1, 0.25, 2.0
+"""Pause between two questions whether a change is in effect: a tenth of the time since it was sent, within these bounds.
+One provider takes a second and another a minute, and many zones share one request budget.
+"""
+
+ANSWERS_MAX = 64
+"""Answers of the API that are kept between two questions, one for each set of names that a run waits for."""
+
+
+class Progress(Enum):
+    """What the provider says of a change that it has accepted. `UNKNOWN`: it has no such change, and may have lost it."""
+
+    PENDING = "pending"
+    SETTLED = "settled"
+    UNKNOWN = "unknown"
+
+
+class ApiReadBack:
+    """`change`: the provider's id of our last change, "" once it is settled. `changed_at`: when it was sent."""
+
+    def __init__(
+        self,
+        provider: str,
+        *,
+        mono: Callable[[], float],
+        progress: Callable[[str], Awaitable[Progress]],
+        read: Callable[[Sequence[RecordSet]], Awaitable[Sequence[RecordSet]]],
+    ) -> None:
+        self.change, self.changed_at = "", float("-inf")
+        self._provider, self._mono, self._progress, self._read = provider, mono, progress, read
+        self._answers: dict[tuple[str, tuple[RecordSet, ...]], tuple[float, tuple[ServerAnswer, ...]]] = {}
+
+    def forget(self) -> None:
+        """Forget our last change: another leader may have changed the zone since."""
+        self.change = ""
+        self._answers.clear()
+
+    async def answer(self, wanted: tuple[RecordSet, ...], *, alone: bool) -> tuple[ServerAnswer, ...]:
+        """An answer in the API's name while a change is in progress or the records differ; () once all is as wanted.
+
+        `alone`: no name server can be asked, so the API compares every record set, and also says that they match.
+        """
+        question, now = (self.change, wanted), self._mono()
+        at, known = self._answers.get(question, (now, ()))
+        pause = min(max((now - self.changed_at) * SETTLED_SHARE, SETTLED_FIRST_S), SETTLED_EVERY_S)
+        if known and not known[0].matches and now - at < pause:
+            return known
+        found = await self._ask(wanted, alone=alone)
+        if self.change != question[0] or len(self._answers) >= ANSWERS_MAX:
+            self._answers.clear()
+        self._answers[self.change, wanted] = (now, found)
+        return found
+
+    async def _ask(self, wanted: Sequence[RecordSet], *, alone: bool) -> tuple[ServerAnswer, ...]:
+        answer = partial(ServerAnswer, server=f"{self._provider} API", matches=False)
+        compared, change = [item for item in wanted if item.weights or alone], self.change
+        try:
+            progress = await self._progress(change) if change else Progress.SETTLED
+            compared = list(wanted) if progress is Progress.UNKNOWN else compared
+            found = {item.key: item for item in await self._read(compared)} if compared else {}
+        except TargetError as error:
+            if compared:  # unknown counts as wrong: no name server can tell
+                return (
+                    answer(
+                        answered=True, detail=f"the {'records' if alone else 'weights'} are unknown: {error}"
+                    ),
+                )
+            return (answer(answered=False, detail=str(error)),)
+        problems = [
+            f"{item.label} has other {'weights' if item.weights else 'records'}"
+            for item in compared
+            if not _is_listed(item, found.get(item.key))
+        ]
+        if progress is Progress.PENDING:
+            return (
+                answer(
+                    answered=True,
+                    detail="; ".join((f"change {change} is in progress", *problems)),
+                    pending=True,
+                ),
+            )
+        if progress is Progress.UNKNOWN and problems:
+            return (
+                answer(
+                    answered=True, detail="; ".join((f"it has lost change {change}", *problems)), lost=True
+                ),
+            )
+        if self.change == change:  # no other change was made meanwhile
+            self.change = ""
+        if problems or alone:
+            return (answer(answered=True, matches=not problems, detail="; ".join(problems)),)
+        return ()
+
+
+def _is_listed(wanted: RecordSet, found: RecordSet | None) -> bool:
+    """The owner of a steered name may change the weights of other members at any time."""
+    if found is None or not wanted.steered:
+        return wanted.same_data(found)
+    return found.resting == wanted.resting and all(
+        found.weight_of(one.value) == wanted.weight_of(one.value) for one in wanted.resting
+    )

@@ -1,0 +1,105 @@
+"""Turns the records that a provider's API lists into record sets, and marks those that failover cannot write."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from failover.dnszones.http.provider_records import Key, ProviderRecords
+from failover.dnszones.neighbours import delegation_of, owner_sentences
+from failover.dnszones.steering.members import Steering, endpoints_of, steered_set, steerings_of
+from failover.dnszones.steering.memory import Memory, memory_key, parse_memory, resting_values, unreadable
+from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
+from failover.model.policy import Policy
+from failover.model.records import WIRE_TYPES, RecordSet, RecordType
+from failover.model.zones import DNSName
+
+Listed = Mapping[Key, ProviderRecords]
+
+
+def routing_records(name: str, listed: Listed) -> list[RoutingRecord]:
+    """All A, AAAA and CNAME records of a name."""
+    return [one for kind in WIRE_TYPES if (name, kind) in listed for one in listed[name, kind].routed]
+
+
+def memory_of(key: Key, listed: Listed) -> Memory:
+    """What the zone remembers of a record set. Raises ValueError."""
+    held = listed.get(memory_key(*key))
+    return parse_memory(held.values if held is not None else ())
+
+
+def obstacles_of(names: Mapping[Key, DNSName], zone: Listed, apex: str) -> dict[str, str]:
+    """Why steered names cannot be changed, as far as only the `zone` as a whole shows it."""
+    steered = {one.name: one for one in names.values() if one.steered}
+    values = {key: item.values for key, item in zone.items()}
+    found = owner_sentences([name for name, one in steered.items() if not one.create_only], values)
+    routed = {
+        endpoint_key(name) for (name, _), item in zone.items() if any(one.identifier for one in item.routed)
+    }
+    for name in steered:
+        for record in routing_records(name, zone):
+            if record.in_zone and endpoint_key(record.targets[0]) in routed:
+                found[name] = (
+                    f"member {record.identifier} is an alias of {record.targets[0]}, which has routing records of its own: "
+                    "let each member lead to one cluster directly, or steer that name instead"
+                )
+        if delegated := delegation_of(name, values, apex):
+            found[name] = delegated
+    return found
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Listing:
+    """What the policy says of one zone's names. `others`: for a steered name that has left the policy."""
+
+    others: Steering
+    names: Mapping[Key, DNSName] = field(default_factory=dict)
+    steerings: Mapping[str, Steering] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, policy: Policy, zone: str) -> "Listing":
+        names = (name for application in policy.applications for name in application.dns if name.zone == zone)
+        return cls(
+            others=Steering(zone=zone, endpoints=endpoints_of(policy)),
+            names={(name.name, name.record_type.value): name for name in names},
+            steerings=steerings_of(policy, zone),
+        )
+
+    def record_set(self, key: Key, listed: Listed, checks: Checks, obstacle: str = "") -> RecordSet | None:
+        """None if the name has no such records."""
+        name, kind = key
+        if kind == RecordType.STEERED:
+            records, memory = routing_records(name, listed), listed.get(memory_key(*key))
+            steering = self.steerings.get(name, self.others)
+            remembered = memory.values if memory is not None else ()
+            return steered_set(name, records, remembered, steering, checks, obstacle) if records else None
+        if key not in listed:
+            return self._in_place_of_cname(key, listed)
+        found = listed[key].record_set()
+        if not found.weights:
+            return found
+        try:
+            found = replace(found, resting=resting_values(found, memory_of(key, listed)))
+        except ValueError as error:
+            return replace(found, unwritable=unreadable(name, kind, error))
+        if (
+            key in self.names
+            and not self.names[key].weighted
+            and (found.has_owners_weights or kind == RecordType.CNAME)
+        ):
+            why = "it has weighted records, which a change would replace by plain ones: write `steer: true` for it"
+            return replace(found, unwritable=why)
+        return found
+
+    def _in_place_of_cname(self, key: Key, listed: Listed) -> RecordSet | None:
+        """Addresses and aliases that stand where the policy wants a CNAME."""
+        records = routing_records(key[0], listed)
+        if key not in self.names or key[1] != RecordType.CNAME or not records:
+            return None
+        kinds = tuple(sorted({f"{one.record_type} records" for one in records}))
+        remedy = "write `steer: true` for it" if records[0].routing else "remove them, or publish that type"
+        return RecordSet(
+            name=key[0],
+            record_type=RecordType.CNAME,
+            ttl=records[0].ttl,
+            values=kinds,
+            unwritable=f"it has {' and '.join(kinds)}, beside which no CNAME can stand: {remedy}",
+        )

@@ -1,0 +1,113 @@
+"""Asks name servers whether they still answer with a member that should get no clients.
+
+Route 53 falls back to such a member while it finds the others unhealthy. An answer for an alias holds the addresses of its
+target, so the target is resolved to compare them.
+"""
+
+import asyncio
+import socket
+from collections.abc import Sequence
+
+import dns.asyncquery
+import dns.exception
+import dns.message
+import dns.rcode
+import dns.rdatatype
+
+from failover.dnszones.steering.routing_records import endpoint_key
+from failover.model.members import Fallback, MemberRecord
+from failover.model.records import RecordSet, RecordType
+from failover.model.zones import NameServer, Zone
+
+QUESTIONS = 6
+"""For each server and type: every answer holds one member."""
+
+Values = frozenset[str]
+
+
+async def fallbacks(
+    zone: Zone, servers: Sequence[NameServer], record_sets: Sequence[RecordSet]
+) -> tuple[Fallback, ...]:
+    """The members of clusters that `servers` answer with, and should not; also those of which that is unknown. Never raises."""
+    found = await asyncio.gather(*(_of_name(zone, servers, held) for held in record_sets if held.steered))
+    return tuple(one for some in found for one in some)
+
+
+async def _of_name(zone: Zone, servers: Sequence[NameServer], held: RecordSet) -> list[Fallback]:
+    idle = [one for one in held.members if not one.foreign and one.value not in held.answered]
+    if not idle or not held.answered:
+        return []
+    asked = [(server, kind) for server in servers for kind in {one.record_type for one in idle[0].records}]
+    records = [one for member in held.members for one in member.records]
+    answers, values = await asyncio.gather(
+        asyncio.gather(*(_answers(zone, server, held.name, kind) for server, kind in asked)),
+        asyncio.gather(*(_values(zone, one) for one in records)),
+    )
+    of_record = dict(zip(records, values, strict=True))
+    allowed = {
+        value
+        for member in held.members
+        if member.value in held.answered
+        for one in member.records
+        for value in of_record[one] or ()
+    }
+    found = []
+    for member in idle:
+        own = {value for one in member.records for value in of_record[one] or ()} - allowed
+        giving = [server for (server, _), given in zip(asked, answers, strict=True) if own & (given or set())]
+        if giving:
+            found.append(
+                Fallback(
+                    name=held.name, cluster=member.value, server=f"{giving[0].address} port {giving[0].port}"
+                )
+            )
+        elif all(given is None for given in answers):
+            why = "no name server answered" if servers else "the zone lists no server to ask"
+            found.append(Fallback(name=held.name, cluster=member.value, unknown=why))
+        elif not any(of_record[one] for one in member.records):
+            why = f"{member.records[0].targets[0]} cannot be resolved"
+            found.append(Fallback(name=held.name, cluster=member.value, unknown=why))
+    return found
+
+
+async def _answers(zone: Zone, server: NameServer, name: str, kind: str) -> Values | None:
+    """Every value of several answers; None without any."""
+    found = await asyncio.gather(*(_ask(zone, server, name, kind) for _ in range(QUESTIONS)))
+    given = [one for one in found if one is not None]
+    return frozenset().union(*given) if given else None
+
+
+async def _values(zone: Zone, record: MemberRecord) -> Values | None:
+    """The values by which an answer shows this record; None if an alias's target cannot be resolved."""
+    if not record.alias:
+        return frozenset(map(endpoint_key, record.targets))
+    for resolver in zone.resolvers:
+        if found := await _ask(zone, resolver, record.targets[0], record.record_type):
+            return found
+    return None if zone.resolvers else await _resolve(zone, record)
+
+
+async def _ask(zone: Zone, server: NameServer, name: str, kind: str) -> Values | None:
+    try:
+        answer, _ = await dns.asyncquery.udp_with_fallback(
+            dns.message.make_query(name, kind), server.address, port=server.port, timeout=zone.timeout_s
+        )
+    except (dns.exception.DNSException, OSError):
+        return None
+    if answer.rcode() not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
+        return None
+    wanted = dns.rdatatype.from_text(kind)
+    return frozenset(
+        endpoint_key(one.to_text()) for rrset in answer.answer if rrset.rdtype == wanted for one in rrset
+    )
+
+
+async def _resolve(zone: Zone, record: MemberRecord) -> Values | None:
+    """By this machine's resolver."""
+    family = socket.AF_INET6 if record.record_type == RecordType.AAAA else socket.AF_INET
+    try:
+        async with asyncio.timeout(zone.timeout_s):
+            found = await asyncio.get_running_loop().getaddrinfo(record.targets[0], None, family=family)
+    except (OSError, TimeoutError, UnicodeError):
+        return None
+    return frozenset(endpoint_key(str(one[4][0])) for one in found)

@@ -1,0 +1,252 @@
+"""Makes one record set of a steered name's routing records: finds each cluster's member, or says why it cannot be steered."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from failover.dnszones.steering.memory import Memory, parse_memory, unreadable
+from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
+from failover.model.members import Member, MemberRecord, Resting, Routing, Weight
+from failover.model.policy import Policy
+from failover.model.records import RecordSet, RecordType
+from failover.model.text import some
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Steering:
+    """What the policy says of a steered name.
+
+    `endpoints`: the clusters of the whole fleet, by `endpoint_key`. `clusters`: those that need a member. `identifiers`: the
+    cluster of each set identifier that `steer` names.
+    """
+
+    zone: str
+    endpoints: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    clusters: tuple[str, ...] = ()
+    identifiers: Mapping[str, str] = field(default_factory=dict)
+
+
+def endpoints_of(policy: Policy) -> dict[str, tuple[str, ...]]:
+    """The clusters behind each address and host name of the fleet."""
+    found: dict[str, tuple[str, ...]] = {}
+    for entry in policy.fleet.clusters:
+        for key in {endpoint_key(one) for one in (*entry.ipv4, *entry.ipv6, entry.hostname) if one}:
+            found[key] = (*found.get(key, ()), entry.name)
+    return found
+
+
+def steerings_of(policy: Policy, zone: str) -> dict[str, Steering]:
+    """The steered names of a zone."""
+    endpoints = endpoints_of(policy)
+    return {
+        name.name: Steering(
+            zone=zone,
+            endpoints=endpoints,
+            clusters=name.clusters,
+            identifiers={identifier: cluster for cluster, identifier in name.identifiers},
+        )
+        for application in policy.applications
+        for name in application.dns
+        if name.steered and name.zone == zone
+    }
+
+
+class _Reading(NamedTuple):
+    """One record: as its owner wrote it, its present weight, and whether the zone's memory has it and is outdated."""
+
+    resting: MemberRecord
+    weight: Weight
+    remembered: bool = False
+    overwritten: bool = False
+
+
+def steered_set(
+    name: str,
+    records: Sequence[RoutingRecord],
+    remembered: Sequence[str],
+    steering: Steering,
+    checks: Checks,
+    obstacle: str = "",
+) -> RecordSet:
+    """The record set of a name that has records. `remembered`: the values of its TXT record; `obstacle`: found around it.
+
+    One that cannot be steered has its members all the same, so that it is known where its clients go.
+    """
+    try:
+        memory = parse_memory(remembered)
+    except ValueError as error:
+        memory, obstacle = {}, obstacle or unreadable(name, RecordType.STEERED, error)
+    owners = clusters_by_identifier(records, steering)
+    groups: dict[str, list[RoutingRecord]] = {}
+    for record in sorted(records, key=lambda one: one.key):
+        clusters = owners[record.identifier]
+        if clusters or record.record_type == min(one.record_type for one in records):
+            groups.setdefault(clusters[0] if clusters else _foreign_value(record), []).append(record)
+    values = tuple(sorted(groups))
+    readings = {value: [_read(one, memory, checks) for one in groups[value]] for value in values}
+    found = RecordSet(
+        name=name,
+        record_type=RecordType.STEERED,
+        ttl=max(one.ttl for one in records),
+        values=values,
+        weights=tuple(max(one.weight for one in readings[value]) for value in values),
+        resting=tuple(
+            Resting(
+                value=value,
+                weight=max(one.resting.weight for one in readings[value]),
+                overwritten=any(one.overwritten for one in readings[value]),
+            )
+            for value in values
+            if any(one.remembered for one in readings[value])
+        ),
+        routing=records[0].routing,
+        members=tuple(
+            Member(
+                value=value,
+                records=tuple(one.resting for one in readings[value]),
+                foreign=not owners[groups[value][0].identifier],
+                secondary=groups[value][0].secondary,
+            )
+            for value in values
+        ),
+    )
+    reasons = (*_of_routing(records, checks), obstacle, *_of_members(found, records, owners, steering))
+    return replace(found, unwritable=next(filter(None, (*reasons, _of_checks(found, steering, checks))), ""))
+
+
+def clusters_by_identifier(
+    records: Sequence[RoutingRecord], steering: Steering
+) -> dict[str, tuple[str, ...]]:
+    """The clusters to which the records of each set identifier lead. An item without an identifier is named by a value."""
+    found: dict[str, set[str]] = {}
+    for record in records:
+        keys = [endpoint_key(target) for target in record.targets]
+        named = {
+            cluster
+            for identifier, cluster in steering.identifiers.items()
+            if identifier == record.identifier or endpoint_key(identifier) in keys
+        }
+        found.setdefault(record.identifier, set()).update(
+            named or (cluster for key in keys for cluster in steering.endpoints.get(key, ()))
+        )
+    return {identifier: tuple(sorted(clusters)) for identifier, clusters in found.items()}
+
+
+def _foreign_value(record: RoutingRecord) -> str:
+    """Never the name of a cluster: it has brackets."""
+    target = ", ".join(record.targets)
+    return (
+        f"[{target}]"
+        if record.identifier in ("", ",".join(record.targets))
+        else f"{record.identifier} [{target}]"
+    )
+
+
+def _read(record: RoutingRecord, memory: Memory, checks: Checks) -> _Reading:
+    line = memory.get(record.key)
+    by_check = record.routing in (Routing.LATENCY, Routing.FAILOVER)
+    off = by_check and record.check in checks.failing
+    weight, check, overwritten = 0 if off else record.weight, record.check, line is not None
+    now = weight
+    if line is not None and isinstance(line.resting, str):
+        if by_check and record.check == line.set_to:
+            # A check that was deleted switches nothing off. While none can be listed, it is taken to exist.
+            off = off or bool(checks.unknown)
+            now, weight, check, overwritten = int(not off), 1, line.resting, not off
+    elif line is not None and not by_check and record.weight == line.set_to:
+        weight, overwritten = line.resting, False  # type: ignore[assignment]
+    forgotten = by_check and line is None and bool(check) and check == checks.off
+    if forgotten:
+        weight, check = 1, ""
+    resting = MemberRecord(
+        record_type=record.record_type,
+        identifier=record.identifier,
+        targets=record.targets,
+        weight=weight,
+        alias=record.alias,
+        check=check,
+        watched=bool(check) or record.watches_target,
+        region=record.region,
+    )
+    return _Reading(resting, now, remembered=line is not None or forgotten, overwritten=overwritten)
+
+
+def _of_routing(records: Sequence[RoutingRecord], checks: Checks) -> Iterator[str]:
+    """Kinds of records that cannot be switched."""
+    for record in records:
+        if record.other:
+            yield f"it is {record.other}: give it weighted, latency or failover records, one for each cluster"
+        elif record.routing is None:
+            what = (
+                f"a plain alias of {record.targets[0]}"
+                if record.alias
+                else f"a plain {record.record_type} record"
+            )
+            yield (
+                f"it is {what}, and has no members to switch: give it a weighted record for each cluster"
+                f"{'' if record.alias else ', or publish it without `steer`'}"
+            )
+        elif record.check in checks.controls:
+            yield (
+                f"member {record.identifier} follows a routing control of ARC, which failover does not switch: give the members "
+                "ordinary health checks, or leave the name to ARC and take it out of the policy"
+            )
+    if len({record.routing for record in records}) > 1:
+        yield "its A and AAAA records are routed differently: route both alike"
+
+
+def _of_members(
+    found: RecordSet,
+    records: Sequence[RoutingRecord],
+    owners: Mapping[str, tuple[str, ...]],
+    steering: Steering,
+) -> Iterator[str]:
+    """Members that do not match the clusters one to one."""
+    for identifier, clusters in owners.items():
+        if len(clusters) > 1:
+            yield (
+                f"member {identifier} leads to {' and '.join(clusters)}, which cannot be switched apart: give each cluster "
+                "an endpoint and a member of its own"
+            )
+    if lacking := [cluster for cluster in steering.clusters if cluster not in found.values]:
+        yield _lacking(lacking, found, steering)
+    kinds = sorted({record.record_type for record in records})
+    for member in (one for one in found.members if not one.foreign):
+        own = [one.record_type for one in member.records]
+        if len(set(own)) < len(own):
+            names = " and ".join(dict.fromkeys(one.identifier for one in member.records))
+            yield f"{member.value} has several members ({names}): keep one, with all of its addresses"
+        elif own != kinds:
+            other = next(kind for kind in kinds if kind not in own)
+            yield f"{member.value} has an {own[0]} member and no {other} member: give both types the same members"
+        elif len({(bool(one.weight), _is_secondary(one, records)) for one in member.records}) > 1:
+            yield f"{member.value} gets the clients of only one of A and AAAA: give both types the same members"
+    if not any(found.weights) or not any(map(found.resting_weight, found.values)):
+        yield "all of its weights are 0, which gives every member an equal share: set the weights that you mean"
+
+
+def _is_secondary(member: MemberRecord, records: Sequence[RoutingRecord]) -> bool:
+    return any(one.secondary for one in records if one.key == (member.record_type, member.identifier))
+
+
+def _lacking(clusters: Sequence[str], found: RecordSet, steering: Steering) -> str:
+    named = {cluster: identifier for identifier, cluster in steering.identifiers.items()}
+    free = [member.value for member in found.members if member.foreign]
+    others = f" (these lead to no cluster: {some(free, 3)})" if free else ""
+    if clusters[0] in named:
+        return f"it has no member {named[clusters[0]]}, which `steer` names for {clusters[0]}{others}: correct the set identifier"
+    return (
+        f"no member leads to the endpoint of {some(clusters)}{others}: add one, name it by "
+        f"`steer: {{{clusters[0]}: SET-IDENTIFIER}}`, or list the clusters that have one under `clusters`"
+    )
+
+
+def _of_checks(found: RecordSet, steering: Steering, checks: Checks) -> str:
+    if found.routing not in (Routing.LATENCY, Routing.FAILOVER) or checks.off:
+        return ""
+    if checks.unknown:
+        return f"its members are switched by health checks, which cannot be listed: {checks.unknown}"
+    return (
+        f"a {found.routing} member is switched off by a health check that always fails, and there is none yet: "
+        f"`failover dns prepare {steering.zone}` creates it"
+    )

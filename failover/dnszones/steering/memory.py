@@ -1,0 +1,116 @@
+"""The TXT record in which a zone remembers the resting weight or health check of each record that failover has changed.
+
+It has a line for each such record, for people to read: `v=1 member=north type=A resting-weight=50 set-weight=0`.
+"""
+
+import math
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import TypeAlias
+from urllib.parse import quote, unquote
+
+from failover.model.dns_names import memory_name
+from failover.model.members import Resting, Weight
+from failover.model.records import RecordSet
+
+MEMORY_TTL_S = 60
+NO_CHECK = "none"
+STRING_MAX = 255
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Line:
+    """One record's value as its owner wrote it (`resting`) and as failover set it: weights, or ids of health checks."""
+
+    record_type: str
+    identifier: str
+    resting: Weight | str
+    set_to: Weight | str
+
+    @property
+    def text(self) -> str:
+        field = "check" if isinstance(self.resting, str) else "weight"
+        resting = NO_CHECK if self.resting == "" else self.resting
+        member = quote(self.identifier, safe=":,")
+        return (
+            f"v=1 member={member} type={self.record_type} resting-{field}={resting} set-{field}={self.set_to}"
+        )
+
+
+Memory: TypeAlias = Mapping[tuple[str, str], Line]
+"""By the type and identifier of a record."""
+
+
+def memory_key(name: str, record_type: str) -> tuple[str, str]:
+    """The name and type of the TXT record that belongs to a record set."""
+    return memory_name(name, record_type), "TXT"
+
+
+def txt_values(lines: Iterable[Line]) -> tuple[str, ...]:
+    """The lines as values of a TXT record: quoted strings that each fit one DNS string."""
+    return tuple(
+        " ".join(f'"{text[at : at + STRING_MAX]}"' for at in range(0, len(text), STRING_MAX))
+        for text in sorted(line.text for line in lines)
+    )
+
+
+def parse_memory(values: Iterable[str]) -> Memory:
+    """Raises ValueError for a value that failover did not write."""
+    lines = [_line(value.replace('" "', "").strip('"')) for value in values]
+    return {(line.record_type, line.identifier): line for line in lines}
+
+
+def _line(text: str) -> Line:
+    parts = dict(part.partition("=")[::2] for part in text.split())
+    try:
+        if parts["v"] != "1":
+            raise KeyError("v")
+        resting: Weight | str
+        set_to: Weight | str
+        if "resting-check" in parts:
+            resting, set_to = parts["resting-check"].replace(NO_CHECK, ""), parts["set-check"]
+        else:
+            resting, set_to = _weight(parts["resting-weight"]), _weight(parts["set-weight"])
+        return Line(
+            record_type=parts["type"], identifier=unquote(parts["member"]), resting=resting, set_to=set_to
+        )
+    except (KeyError, ValueError):
+        raise ValueError(text[:80]) from None
+
+
+def _weight(text: str) -> Weight:
+    if not 0 <= float(text) < math.inf:
+        raise ValueError(text)
+    return int(text) if text.isdigit() else float(text)
+
+
+def unreadable(name: str, record_type: str, error: ValueError) -> str:
+    """Why a record set whose TXT record was edited cannot be changed."""
+    return (
+        f"the TXT record {memory_name(name, record_type)} holds {str(error)!r}, which failover did not write: correct it, or "
+        "give the records their resting weights and checks and delete it"
+    )
+
+
+def resting_values(held: RecordSet, memory: Memory) -> tuple[Resting, ...]:
+    """What the zone remembers of a name with `weights: true`, whose values identify its records."""
+    return tuple(
+        Resting(value=value, weight=line.resting)
+        if line.set_to == weight
+        else Resting(value=value, weight=weight, overwritten=True)
+        for value, weight in zip(held.values, held.weights, strict=False)
+        if (line := memory.get((held.record_type.value, value))) and not isinstance(line.resting, str)
+    )
+
+
+def lines_of_values(after: RecordSet, memory: Memory) -> tuple[Line, ...]:
+    """The lines of a name with `weights: true` after a change. Those of overwritten values stay."""
+    kind = after.record_type.value
+    return tuple(
+        memory[kind, one.value]
+        if one.overwritten and (kind, one.value) in memory
+        else Line(
+            record_type=kind, identifier=one.value, resting=one.weight, set_to=after.weight_of(one.value)
+        )
+        for one in after.resting
+    )

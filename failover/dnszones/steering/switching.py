@@ -1,0 +1,60 @@
+"""Translates a change of a steered name into the weight or health check of each record, and the lines that the zone remembers."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from failover.dnszones.steering.memory import Line, Memory
+from failover.dnszones.steering.routing_records import RoutingRecord
+from failover.model.members import MemberRecord, Routing, Weight
+from failover.model.records import RecordSet
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Switched:
+    """`records`: those of the clusters' members as they shall be, by type and identifier; changed or not, since a change states
+    all of them. `lines`: the new content of the TXT record.
+    """
+
+    records: dict[tuple[str, str], RoutingRecord]
+    lines: tuple[Line, ...]
+
+
+def switched(after: RecordSet, records: Sequence[RoutingRecord], memory: Memory, off_check: str) -> Switched:
+    """`records`, `memory`: as the zone holds them. A member that somebody has overwritten stays as it is, with its lines."""
+    present, resting = {one.key: one for one in records}, {one.value: one for one in after.resting}
+    found: dict[tuple[str, str], RoutingRecord] = {}
+    lines: list[Line] = []
+    for member in (one for one in after.members if not one.foreign):
+        remembered = resting.get(member.value)
+        for own in member.records:
+            key = (own.record_type, own.identifier)
+            if remembered is not None and remembered.overwritten:
+                found[key] = present[key]
+                lines += [memory[key]] if key in memory else []
+            elif remembered is None:
+                found[key] = _with(present[key], own.weight, own.check)
+            else:
+                line = _line(own, after, after.weight_of(member.value), off_check)
+                lines.append(line)
+                found[key] = (
+                    _with(present[key], own.weight, line.set_to)
+                    if isinstance(line.set_to, str)
+                    else _with(present[key], line.set_to, own.check)
+                )
+    return Switched(records=found, lines=tuple(lines))
+
+
+def _with(record: RoutingRecord, weight: Weight, check: str) -> RoutingRecord:
+    return (
+        replace(record, weight=weight) if record.routing is Routing.WEIGHTED else replace(record, check=check)
+    )
+
+
+def _line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> Line:
+    """A record that returns never gets more than its own resting weight: that of the other type may be higher."""
+    if after.routing is not Routing.WEIGHTED:
+        return Line(
+            record_type=own.record_type, identifier=own.identifier, resting=own.check, set_to=off_check
+        )
+    set_to = min(weight, own.weight) if own.weight else weight
+    return Line(record_type=own.record_type, identifier=own.identifier, resting=own.weight, set_to=set_to)

@@ -1,0 +1,143 @@
+"""The intended weights of a name whose weights are its owner's: members rest as the owner set them, unless their cluster is away."""
+
+from collections.abc import Collection
+
+from failover.model.ids import ClusterName
+from failover.model.members import Weight
+from failover.model.policy import Application
+from failover.model.records import RecordSet
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import FleetView
+from failover.planner.intended.names import Duties, Duty, intended_values
+from failover.planner.records.record_changes import current_set, switches
+from failover.planner.records.switching import (
+    cluster_values,
+    is_weighted,
+    raised,
+    standby_weights,
+    switched_off,
+    usual_weight,
+    with_less_standby,
+    with_weights,
+    without,
+)
+
+
+def intended_answers(
+    fleet: FleetView, application: Application, name: DNSName, duties: Duties
+) -> frozenset[str]:
+    """The values that the clients of any name should get."""
+    held = current_set(fleet, name)
+    if held is not None and switches(name, held):
+        return frozenset(intended_set(fleet, application, name, held, duties).answered)
+    return frozenset() if name.steered else intended_values(fleet, name, duties)
+
+
+def intended_set(
+    fleet: FleetView,
+    application: Application,
+    name: DNSName,
+    held: RecordSet,
+    duties: Duties,
+    may_leave: Collection[ClusterName] | None = None,
+) -> RecordSet:
+    """Values of no cluster stay, and the last ones stay until a cluster can serve. `may_leave`: see `intended_values`."""
+    own = cluster_values(fleet, held)
+    usual = usual_weight(held, own)
+
+    def is_home(cluster: ClusterName) -> bool:
+        here = cluster in fleet.sources or (cluster, application.name) not in fleet.snapshot.away
+        return here and fleet.serves(cluster)
+
+    def leaves(cluster: ClusterName) -> bool:
+        due = duties[cluster].leaves if cluster in name.clusters else not held.steered
+        return due and (may_leave is None or cluster in may_leave)
+
+    def serves(cluster: ClusterName) -> bool:
+        return (
+            duties[cluster] is Duty.SERVES if cluster in name.clusters else held.steered and is_home(cluster)
+        )
+
+    wanted: dict[str, Weight] = {
+        value: usual
+        for cluster in name.clusters
+        if serves(cluster) and not held.steered
+        for value in fleet.published.get((name.record_type, cluster), ())
+        if value not in own
+    }
+    overwritten = {one.value for one in held.resting if one.overwritten}
+    for value, clusters in own.items():
+        home = all(map(is_home, clusters))
+        if held.is_standby(value) and not is_weighted(
+            held
+        ):  # a secondary rests switched on, also without replicas
+            wanted |= {value: held.resting_weight(value)} if home else {}
+        elif all(map(leaves, clusters)):
+            wanted |= switched_off(held, (value,))
+        elif (any(map(serves, clusters)) and not held.is_standby(value)) or (home and value in overwritten):
+            wanted[value] = held.resting_weight(value)
+    after = with_less_standby(with_weights(held, wanted, usual))
+    if not _is_served(fleet, after, duties):
+        standbys = [
+            value
+            for value in own
+            if is_weighted(held) and held.is_standby(value) and any(map(serves, own[value]))
+        ]
+        after = with_weights(after, standby_weights(after, standbys))
+    if not _is_served(fleet, after, duties):
+        return held
+    unlisted = (value for value, clusters in own.items() if not any(one in name.clusters for one in clusters))
+    return (
+        after if held.steered else without(after, [value for value in unlisted if not after.weight_of(value)])
+    )
+
+
+def _is_served(fleet: FleetView, after: RecordSet, duties: Duties) -> bool:
+    """Whether some of its clients reach a cluster that is not known to fail them."""
+    own = cluster_values(fleet, after)
+    clusters = (cluster for value in after.answered for cluster in own.get(value, ()))
+    return any(
+        not fleet.kind(one).no_longer_serves and not duties.get(one, Duty.EITHER).leaves for one in clusters
+    )
+
+
+def switched_on(fleet: FleetView, application: Application, held: RecordSet, duties: Duties) -> list[str]:
+    """The values of evacuated and drained clusters that somebody else has switched on."""
+    remembered = {one.value: one for one in held.resting}
+    written = next((one for one in fleet.snapshot.written if one.key == held.key and one.weights), None)
+
+    def by_others(value: str, clusters: tuple[ClusterName, ...]) -> bool:
+        if value in remembered:
+            return remembered[value].overwritten
+        if written is not None and value in written.values:
+            return not written.weight_of(value)
+        return value in held.answered and all(duties.get(one) in (Duty.EMPTY, Duty.TORN) for one in clusters)
+
+    return [
+        value
+        for value, clusters in cluster_values(fleet, held).items()
+        if held.weight_of(value)
+        and all((one, application.name) in fleet.snapshot.away for one in clusters)
+        and by_others(value, clusters)
+    ]
+
+
+def switched_off_again(
+    fleet: FleetView, application: Application, held: RecordSet, duties: Duties
+) -> RecordSet:
+    """The record set without what `switched_on` finds, and with the standbys that were raised; as it is if nothing would serve."""
+    on = switched_on(fleet, application, held, duties)
+    if not on:
+        return held
+    after = with_weights(held, switched_off(held, on))
+    ready = [
+        value
+        for value, clusters in cluster_values(fleet, held).items()
+        if is_weighted(held)
+        and held.is_standby(value)
+        and any(duties.get(one) is Duty.SERVES for one in clusters)
+    ]
+    if _is_served(fleet, after, duties):
+        ready = [one.value for one in held.resting if one.overwritten and one.value in ready]
+    after = with_weights(after, standby_weights(after, {*ready, *raised(after)}) if ready else {})
+    return after if _is_served(fleet, after, duties) else held

@@ -1,0 +1,173 @@
+"""Switches the values of a name off and on, where its weights are its owner's: a steered name, or one with uneven weights."""
+
+import math
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from fractions import Fraction
+
+from failover.model.ids import ClusterName
+from failover.model.members import Resting, Routing, Weight
+from failover.model.policy import Application
+from failover.model.records import WHOLE, RecordSet, RecordType
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import FleetView
+
+WEIGHT_MAX = 255
+"""The highest weight that every provider takes."""
+DIGITS = 6
+"""Of a fractional weight."""
+
+
+def with_weights(held: RecordSet, wanted: Mapping[str, Weight], new: Weight = WHOLE) -> RecordSet:
+    """The record set with these weights, and with the resting ones remembered. A value that it lacks rests at `new`."""
+    weights = dict(zip(held.values, held.weights, strict=True)) | dict(wanted)
+    resting = {one.value: one for one in held.resting if one.value not in wanted}
+    for value, weight in wanted.items():
+        own = held.resting_weight(value) if value in held.values else new
+        if weight != own:
+            resting[value] = Resting(value=value, weight=own)
+    values = tuple(sorted(weights))
+    return replace(
+        held,
+        values=values,
+        weights=tuple(weights[value] for value in values),
+        resting=tuple(resting[value] for value in sorted(resting)),
+    )
+
+
+def without(held: RecordSet, values: Collection[str]) -> RecordSet:
+    """The record set without these values."""
+    kept = [index for index, value in enumerate(held.values) if value not in values]
+    return replace(
+        held,
+        values=tuple(held.values[index] for index in kept),
+        weights=tuple(held.weights[index] for index in kept) if held.weights else (),
+        resting=tuple(one for one in held.resting if one.value not in values),
+    )
+
+
+def is_weighted(held: RecordSet) -> bool:
+    """Whether clients are divided by its weights. Other members are only on or off."""
+    return held.routing in (None, Routing.WEIGHTED)
+
+
+def part_of(weight: Weight, share: Fraction) -> Weight:
+    """A share of a weight; rounded down where the provider takes no fractions."""
+    return round(weight * float(share), DIGITS) if isinstance(weight, float) else math.floor(weight * share)
+
+
+def switched_off(held: RecordSet, values: Collection[str]) -> dict[str, Weight]:
+    """The weight 0 for each of these values that the record set has, in the provider's kind of number."""
+    return {value: part_of(held.weight_of(value), Fraction(0)) for value in values if value in held.values}
+
+
+def usual_weight(held: RecordSet, own: Collection[str]) -> Weight:
+    """The weight of a cluster that a name with `weights: true` does not hold yet: the mean of the other clusters'."""
+    weights = [weight for value in own if (weight := held.resting_weight(value))]
+    return max(1, round(sum(weights) / len(weights))) if weights else WHOLE
+
+
+def raised(held: RecordSet) -> list[str]:
+    """The weighted standbys that get clients."""
+    return [value for value in held.answered if held.is_standby(value)] if is_weighted(held) else []
+
+
+def standby_weights(held: RecordSet, standbys: Collection[str]) -> dict[str, Weight]:
+    """The weight that went off, divided among these standbys."""
+    gone = sum(max(0, one.weight - held.weight_of(one.value)) for one in held.resting)
+    if not gone or not standbys:
+        return {}
+    each = part_of(gone, Fraction(1, len(standbys))) or 1
+    return dict.fromkeys(standbys, min(each, max(WEIGHT_MAX, *map(held.resting_weight, held.values))))
+
+
+def with_less_standby(held: RecordSet) -> RecordSet:
+    """The record set in which raised standbys keep no more weight than is still off."""
+    most = standby_weights(held, raised(held))
+    return with_weights(
+        held,
+        switched_off(held, raised(held))
+        | {value: min(one, held.weight_of(value)) for value, one in most.items()},
+    )
+
+
+def cluster_values(fleet: FleetView, held: RecordSet) -> dict[str, tuple[ClusterName, ...]]:
+    """The values that lead to clusters, each with its clusters."""
+    found = {value: fleet.owners.get((held.record_type, value), ()) for value in held.values}
+    return {value: clusters for value, clusters in found.items() if clusters}
+
+
+def away_from_sources(
+    fleet: FleetView,
+    name: DNSName,
+    held: RecordSet,
+    takes_traffic: Callable[[ClusterName], bool],
+    carry: Callable[[Collection[ClusterName]], bool],
+) -> RecordSet:
+    """The sources go off, and clusters that may take clients get their resting weight. Standbys are raised only if the
+    clusters that stay cannot `carry` the clients.
+    """
+    own = cluster_values(fleet, held)
+    usual = usual_weight(held, own)
+    taking = [
+        value
+        for cluster in name.clusters
+        if cluster not in fleet.sources and takes_traffic(cluster)
+        for value in fleet.published.get((name.record_type, cluster), ())
+    ]
+    standbys = [value for value in taking if is_weighted(held) and held.is_standby(value)]
+    wanted = {
+        value: held.resting_weight(value) if value in own else usual
+        for value in taking
+        if value not in standbys and (value in own or not held.steered)
+    }
+    wanted |= switched_off(
+        held, [value for value, clusters in own.items() if fleet.sources.issuperset(clusters)]
+    )
+    after = with_weights(held, wanted, usual)
+    staying = {
+        cluster for value in after.answered for cluster in fleet.owners.get((held.record_type, value), ())
+    }
+    if not set(standbys) <= set(raised(after)) and not carry(staying):
+        after = with_weights(after, standby_weights(after, {*standbys, *raised(after)}))
+    return after
+
+
+def standby_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+    """The clusters that stand by in a name of the application, and get clients from none."""
+    idle, answered = set[ClusterName](), set[ClusterName]()
+    for name in application.dns:
+        held = fleet.record_sets.get((name.zone, name.name, name.record_type.value))
+        for value, clusters in cluster_values(fleet, held).items() if held and held.weights else ():
+            if held and value in held.answered:
+                answered.update(clusters)
+            elif held and held.is_standby(value):
+                idle.update(clusters)
+    return frozenset(idle - answered)
+
+
+def client_shares(fleet: FleetView, application: Application, held: RecordSet) -> dict[str, Fraction]:
+    """The share of clients that each value gets. Under latency routing it is taken to be that of the replicas that ran."""
+    if held.record_type is not RecordType.STEERED:
+        return held.shares()
+    replicas = {
+        str(cluster): sum(
+            state.wanted - fleet.prepared(cluster, ref)
+            for ref in application.workloads_at(cluster)
+            if (state := fleet.state(cluster, ref)) is not None
+        )
+        for cluster in application.clusters
+    }
+    return held.shares(replicas)
+
+
+def shares_sentence(fleet: FleetView, application: Application, held: RecordSet) -> str:
+    """`shop.example. then sends south-1 60 %, west-1 40 % of its clients`."""
+    shares = client_shares(fleet, application, held)
+    told = ", ".join(f"{round(100 * share)} % to {value}" for value, share in shares.items())
+    assumed = (
+        ", if latency divides them as the replicas were"
+        if held.routing is Routing.LATENCY and len(shares) > 1
+        else ""
+    )
+    return f"{held.label} then sends its clients: {told}{assumed}"

@@ -1,0 +1,72 @@
+"""Finds the DNS names that would keep clients at lost clusters, or might, whatever happens to the replicas."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.members import Member
+from failover.model.policy import Application
+from failover.model.records import RecordSet
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import FleetView
+from failover.planner.records.record_changes import clusters_behind, current_set, unwritable
+
+API_REGIONS = {"route53": "us-east-1"}
+"""The region without which a provider takes no changes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnmovedName:
+    """`certain`: the name cannot be changed. Otherwise the provider's API may be lost with the clusters."""
+
+    application: ApplicationName
+    sentence: str
+    certain: bool
+
+
+def unmoved_names(
+    fleet: FleetView, lost: Collection[ClusterName], *, whole_region: bool
+) -> Iterator[UnmovedName]:
+    """`whole_region`: the loss takes at least one region, with all that a cloud runs there."""
+    for application in fleet.policy.applications:
+        for name in application.dns:
+            if name.zone not in fleet.zones:
+                continue
+            if refusal := unwritable(fleet, application.name, name):
+                if any(cluster in lost for cluster in name.clusters):
+                    yield UnmovedName(application=application.name, sentence=refusal.sentence, certain=True)
+            elif whole_region and (sentence := _without_api(fleet, application, name, lost)):
+                yield UnmovedName(application=application.name, sentence=sentence, certain=False)
+
+
+def _without_api(
+    fleet: FleetView, application: Application, name: DNSName, lost: Collection[ClusterName]
+) -> str:
+    """Why nothing would move the clients of a lost cluster that lies in the region of the provider's API."""
+    zone = fleet.policy.zone(name.zone)
+    region, held = API_REGIONS.get(zone.provider), current_set(fleet, name)
+    if region is None or held is None or (name.weighted and zone.prepare):
+        return ""
+    for cluster in sorted(clusters_behind(fleet, name).intersection(lost)):
+        member = _member(held, cluster)
+        if _lies_in(fleet, cluster, member, region) and not (
+            member and all(one.watched for one in member.records)
+        ):
+            remedy = "`failover validate --live` prints one" if member else "see `prepare` in docs/dns.md"
+            return (
+                f"the loss of {region} can take Route 53's API along, and no health check of Route 53 would then take "
+                f"{cluster} out of {name.label} of {application.name}: {remedy}"
+            )
+    return ""
+
+
+def _member(held: RecordSet, cluster: ClusterName) -> Member | None:
+    return next((one for one in held.members if one.value == cluster), None)
+
+
+def _lies_in(fleet: FleetView, cluster: ClusterName, member: Member | None, region: str) -> bool:
+    """By the name of its region, by a label, by its latency region, or by the host name of its load balancer."""
+    entry, records = fleet.entries[cluster], member.records if member else ()
+    names = (entry.region, *(value for _, value in entry.labels), *(one.region for one in records))
+    hosts = (entry.hostname, *(target for one in records for target in one.targets))
+    return region in names or any(f".{region}." in host.lower() for host in hosts)

@@ -1,0 +1,16 @@
+"""The text of a DNS name's row, for the terminal and the live page."""
+
+from failover.status.document import Record
+
+
+def answers_of(record: Record) -> list[str]:
+    """Each value; where clients are divided by weights or members, with its share: `north-1 70 %`, `west-1 standby`."""
+    shares = record.get("shares")
+    if not shares:
+        return record["values"]
+    idle = dict.fromkeys(record.get("standbys", ()), "standby")
+    on = {value for value, weight in zip(record["values"], record.get("weights", ()), strict=False) if weight}
+    return [
+        f"{value} {f'{share} %' if share or (value in on and value not in idle) else idle.get(value, 'off')}"
+        for value, share in shares.items()
+    ]
