@@ -42,6 +42,7 @@ FIRST = (
     "tests/etcd",
     "tests/dashboard/test_browser.py",
     "tests/differential",
+    "region-loss-steered",
     "follow-the-sun",
     "tests/lab/test_policies_followed.py",
     "tests/simulation/test_oracles_bite.py",

@@ -264,6 +264,8 @@ class Verification:
     zone: ZoneName
     servers: tuple[ServerAnswer, ...]
     checked_at: datetime
+    unknown: tuple[str, ...] = later(())
+    """Sentences about members that are off, of which it could not be seen whether they are still answered."""
 
     @property
     def effective(self) -> bool:

@@ -5,7 +5,8 @@ planner leaves an application out only where its own part cannot be planned safe
 """
 
 from failover.planner.explain import blast_radius, explain_placement
-from failover.planner.intended.differences import Difference, Intended, compare
+from failover.planner.intended.difference import Difference
+from failover.planner.intended.differences import Intended, compare
 from failover.planner.planning import plan, what_if
 from failover.planner.preparation import end_preparation
 from failover.planner.steps.assumptions import check_assumptions

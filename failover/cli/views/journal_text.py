@@ -175,7 +175,12 @@ def _step_done(row: Row, event: Row, step: Row) -> str:
         servers = event["verification"]["servers"]
         agree = sum(1 for item in servers if item["matches"])
         names = ", ".join(change["after"]["name"] for change in step.get("changes", ()))
-        return f"{names or step['id']} read back at {agree} of {len(servers)} name servers"
+        where = f"{agree} of {len(servers)} name servers"
+        if len(servers) == 1 and servers[0]["server"].endswith(" API"):
+            where = f"the {servers[0]['server']}"
+        return "; ".join(
+            (f"{names or step['id']} read back at {where}", *event["verification"].get("unknown", ()))
+        )
     if step.get("kind") == "wait":
         return f"{step['application']}: {event['note']}: {step['reason']}"
     if step.get("kind") == "object":

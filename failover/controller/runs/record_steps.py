@@ -256,15 +256,9 @@ class RecordSteps:
         if verification.effective and not answered:
             self._lags.pop((run.id, step.id), None)
             note = f"acked={progress.since.isoformat()}"
-            unknown = tuple(
-                ServerAnswer(
-                    server="members", answered=False, matches=False, detail=one.sentence, delegated=True
-                )
-                for one in fallbacks
-            )
-            verification = replace(verification, servers=(*answers, *unknown))
+            verification = replace(verification, unknown=tuple(one.sentence for one in fallbacks))
             await context.append([(run.id, StepDone(step=step.id, note=note, verification=verification))])
-            if silent := ", ".join(item.server for item in answers if not item.answered):
+            if silent := ", ".join(verification.silent):
                 listed = any(not item.answered and not item.delegated for item in answers)
                 tell = context.notice if listed else context.emit_event
                 tell("dns.silent", f"zone {step.zone}: no answer from {silent}", run=run.id)

@@ -23,6 +23,7 @@ from failover.planner.intended.names import Duties, intended_values, owners_of
 from failover.planner.records.record_changes import (
     current_set,
     is_ours,
+    leads_elsewhere,
     publishes_one,
     record_set,
     switches,
@@ -100,6 +101,8 @@ def plan_ramp(
                 notes.append(refusal.sentence)
             continue
         held = current_set(fleet, name)
+        if fleet.sources and leads_elsewhere(fleet, name, held):
+            continue
         if held is not None and switches(name, held):
             way = _switched_way(
                 fleet, application, name, intended_set(fleet, application, name, held, duties, may_leave)

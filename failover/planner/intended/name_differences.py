@@ -1,0 +1,188 @@
+"""Compares DNS names with their intended content: where they send clients, and which members are switched."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+
+from failover.model.dns_names import absolute_name, canonical_value, memory_name
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.policy import Application
+from failover.model.records import RecordSet
+from failover.model.text import some
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import FleetView
+from failover.planner.intended.difference import Difference
+from failover.planner.intended.members import intended_set, switched_on
+from failover.planner.intended.names import Duties, Duty, owners_of, should_leave
+from failover.planner.records.ramp import light_values
+from failover.planner.records.record_changes import current_set, is_ours, switches, unwritable, values_of
+
+
+@dataclass(frozen=True, slots=True)
+class _Name:
+    """One name of an application, with the duties of its clusters."""
+
+    fleet: FleetView
+    application: Application
+    name: DNSName
+    duties: Duties
+
+    def difference(
+        self, code: str, sentence: str, command: str = "", failing: Iterable[ClusterName] = ()
+    ) -> Difference:
+        ours = is_ours(self.fleet, self.application.name, self.name)
+        usual = f"failover sync {self.application.name}" if ours else f"failover dns adopt {self.name.zone}"
+        return Difference(
+            code=code,
+            subject=f"{self.name.zone}/{absolute_name(self.name.name)}/{self.name.record_type}",
+            application=self.application.name,
+            sentence=sentence,
+            command=command or usual,
+            failing=tuple(failing),
+        )
+
+    def clusters(self, values: Iterable[str]) -> list[ClusterName]:
+        return sorted({one for value in values for one in owners_of(self.fleet, self.name, value)})
+
+
+def of_name(
+    fleet: FleetView, application: Application, name: DNSName, goal: frozenset[str], duties: Duties
+) -> Iterator[Difference]:
+    """`goal`: the values that its clients should get."""
+    one, held = _Name(fleet, application, name, duties), current_set(fleet, name)
+    current = values_of(name, held)
+    if refusal := unwritable(fleet, application.name, name):
+        command = f"failover dns discover {name.zone}"
+        yield one.difference("name-unwritable", refusal.sentence, command)
+        yield from (replace(found, command=command) for found in _dead_address(one, current, current))
+    elif held is None:
+        key = (name.zone, application.name, absolute_name(name.name), name.record_type.value)
+        sentence = f"{name.label} does not exist, and {some(one.clusters(goal))} can serve {application.name}"
+        if goal:
+            yield one.difference("name-deleted" if key in fleet.snapshot.owned else "name-missing", sentence)
+    elif is_ours(fleet, application.name, name) or one.clusters(current):  # else it is not ours to replace
+        yield from _of_values(one, held, goal)
+
+
+def _of_values(one: _Name, held: RecordSet, goal: frozenset[str]) -> Iterator[Difference]:
+    fleet, application, name, duties = one.fleet, one.application, one.name, one.duties
+    current, what = values_of(name, held), name.label
+    moving = any(busy == application.name for busy, _ in fleet.snapshot.busy)
+    on = switched_on(fleet, application, held, duties) if switches(name, held) and not moving else []
+    if on:
+        sentence = f"somebody has switched {some(one.clusters(on))} on again in {what}; it was moved away from, and no failback has returned it"
+        yield one.difference("member-on", sentence, f"failover dns repair {name.zone}")
+    dead = list(_dead_address(one, current, goal))
+    yield from dead
+    failing = {cluster for found in dead for cluster in found.failing}
+    leaving = (value for value in current - goal if value not in on and not held.is_standby(value))
+    if departed := [c for c in one.clusters(leaving) if c not in failing and should_leave(name, duties, c)]:
+        yield one.difference(
+            "name-holds", f"{what} holds {some(departed)}, which the policy does not list for it"
+        )
+    light = [c for c in one.clusters(light_values(fleet, name, held)) if duties.get(c) is Duty.SERVES]
+    if lacking := one.clusters(goal - current):
+        yield one.difference(
+            "name-lacks", f"{what} lacks {some(lacking)}, which can serve {application.name}"
+        )
+    elif light:
+        yield one.difference("name-lacks", f"{what} gives {some(light)} less than its resting weight")
+    elif switches(name, held) and (left := _left_switched(one, held)):
+        yield one.difference(
+            "name-lacks", f"{what} has {some(left)} switched, although no open move needs that"
+        )
+
+
+def _dead_address(one: _Name, current: frozenset[str], goal: frozenset[str]) -> Iterator[Difference]:
+    fleet, application, name = one.fleet, one.application, one.name
+    failing: dict[ClusterName, str] = {}
+    for value in sorted(current):
+        whys = {c: _why_not(fleet, application, name, one.duties, c) for c in owners_of(fleet, name, value)}
+        failing |= whys if all(whys.values()) else {}
+    if not failing:
+        return
+    first, why = next(iter(failing.items()))
+    lost = (
+        fleet.kind(first).no_longer_serves
+        and (first, application.name) not in fleet.snapshot.away
+        and first in name.clusters
+    )
+    if lost and is_ours(fleet, application.name, name):
+        remedy = f"failover evacuate cluster/{first}"
+    else:
+        remedy = "" if goal != current else f"failover explain {application.name}"
+    more = f" (and {len(failing) - 1} more)" if len(failing) > 1 else ""
+    yield one.difference(
+        "dead-address", f"{name.label} sends clients to {first}, which {why}{more}", remedy, failing
+    )
+
+
+def _left_switched(one: _Name, held: RecordSet) -> list[str]:
+    """Standbys that are still raised, and secondaries that are still off."""
+    goal = intended_set(one.fleet, one.application, one.name, held, one.duties)
+    standbys = filter(held.is_standby, held.values)
+    return [
+        value
+        for value in standbys
+        if goal.resting_weight(value) == goal.weight_of(value) != held.weight_of(value)
+    ]
+
+
+def _why_not(
+    fleet: FleetView, application: Application, name: DNSName, duties: Duties, cluster: ClusterName
+) -> str:
+    """Why the clients that a name sends to a cluster fail; "" if they do not, or if that is not known."""
+    verdict = fleet.verdicts.get(cluster)
+    if verdict is not None and verdict.kind.no_longer_serves:
+        return f"is {verdict.kind}" if verdict.confirmed or verdict.data_confirmed else ""
+    duty = duties.get(cluster, Duty.EITHER) if cluster in name.clusters else Duty.EITHER
+    # The application's own probe may show that other clusters answer for it.
+    forwarded = not application.together and duty is Duty.EMPTY and _is_forwarded(fleet, application, cluster)
+    return f"{duty.value} {application.name}" if duty.leaves and not forwarded else ""
+
+
+def _is_forwarded(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    return len(application.workloads) > 1 and fleet.application_serves(application.name, cluster)
+
+
+def of_former_names(fleet: FleetView, application: Application) -> Iterator[Difference]:
+    """Names of ours that have left the policy. No run may change them (I14)."""
+    for zone, owner, name, kind in sorted(one for one in fleet.snapshot.owned if one[1] == application.name):
+        held = fleet.record_sets.get((zone, name, kind))
+        listed = (one for other in fleet.policy.applications for one in other.dns if one.zone == zone)
+        if held is None or any(
+            (absolute_name(one.name), one.record_type.value) == (name, kind) for one in listed
+        ):
+            continue
+        if held.steered:
+            yield from _of_former_members(owner, zone, held)
+            continue
+        values = (canonical_value(held.record_type, value) for value in held.answered)
+        clusters = sorted(
+            {one for value in values for one in fleet.owners.get((held.record_type, value), ())}
+        )
+        dead = tuple(
+            one for one in clusters if fleet.kind(one).no_longer_serves and fleet.verdicts[one].confirmed
+        )
+        if clusters:
+            yield Difference(
+                code="dead-address" if dead else "name-dropped",
+                subject=f"{zone}/{name}/{kind}",
+                application=owner,
+                sentence=f"{name} {kind} has left the policy, and still sends clients to {some(dead or clusters)}; "
+                "list it there again, or delete it in its zone",
+                command=f"failover dns status {zone}",
+                failing=dead,
+            )
+
+
+def _of_former_members(owner: ApplicationName, zone: str, held: RecordSet) -> Iterator[Difference]:
+    """A steered name is its owner's again once it has left the policy, unless members are still switched."""
+    if switched := [one.value for one in held.resting if not one.overwritten]:
+        yield Difference(
+            code="name-dropped",
+            subject=f"{zone}/{held.name}/{held.record_type}",
+            application=owner,
+            sentence=f"{held.name} has left the policy with {some(switched)} still switched; list it there again until the "
+            f"failback, or set what the TXT record {memory_name(*held.key)} remembers",
+            command=f"failover dns status {zone}",
+        )
