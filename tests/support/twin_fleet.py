@@ -150,6 +150,9 @@ class TwinFleet:
         self._lives += 1
         holder = f"controller-{self._lives}"
         own = next((entry.name for entry in self.policy.fleet.vantages if entry.controller), "control")
+        zones = {name: TwinZone(world) for name, world in self.zones.items()}
+        for zone in zones.values():
+            zone.follow(self.policy)
         ports = Ports(
             clock=clock or self.clock,
             compute=InlineCompute(),
@@ -158,7 +161,7 @@ class TwinFleet:
             sender=self.receivers,
             prober=TwinProber(own, self.paths, self.clock, self.random),
             clusters={name: TwinCluster(world) for name, world in self.clusters.items()},
-            zones={name: TwinZone(world) for name, world in self.zones.items()},
+            zones=dict(zones),
             api_servers={
                 name: ApiServer(address="192.0.2.1", port=6443, server_name=str(name), ca_pem="")
                 for name in self.clusters

@@ -161,8 +161,8 @@ class SimZone(ZoneWorld):
             )
         return different
 
-    def _publish(self, record_sets: Any, fences: Any) -> None:
-        super()._publish(record_sets, fences)
+    def _publish(self, **content: Any) -> None:
+        super()._publish(**content)
         sets = tuple(self.current.record_sets.values())
         self._sim.note(
             trace.Published(at=self._sim.mono, zone=str(self.zone.name), record_sets=sets, by=self._writer)

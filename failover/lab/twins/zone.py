@@ -1,20 +1,30 @@
-"""A DNS zone in memory, with the preconditions, errors and delays of `RFC2136Zone`. It needs no sockets."""
+"""A DNS zone in memory, with the preconditions, errors and delays of `RFC2136Zone`. It needs no sockets.
 
-from failover.model.members import Fallback
+It also holds steered names, as a provider with an API does.
+"""
+
 import asyncio
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import Any
 
 from failover.dnszones.change_rules import refuse_unsafe_change
+from failover.dnszones.http.api_readback import ApiReadBack, Progress
+from failover.dnszones.http.listing import Listing
 from failover.dnszones.rfc2136.update_message import ATOMIC_NAMES
+from failover.dnszones.steering.members import Steering
+from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type
 from failover.lab.nameserver.faults import Faults
+from failover.lab.twins.routed_name import RoutedName, fallbacks_of
 from failover.model.errors import Conflict, FencedOff, LocalFault, OutcomeUnknown, Rejected, Unavailable
 from failover.model.fences import fence_text, foreign_fence
 from failover.model.ids import ApplicationName
 from failover.model.inventory import RightProblem
+from failover.model.members import Fallback
 from failover.model.permit import Permit
+from failover.model.policy import Policy
 from failover.model.ports import Clock
 from failover.model.records import (
     CAPABILITIES,
@@ -36,12 +46,13 @@ RecordKey = tuple[str, str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Version:
-    """One version of the zone, served by the primary since `since_mono`."""
+    """One version of the zone, served by the primary since `since_mono`. `routed`: the names with routing records."""
 
     serial: int
     since_mono: float
     record_sets: Mapping[RecordKey, RecordSet]
     fences: Mapping[ApplicationName, FenceRecord]
+    routed: Mapping[str, RoutedName] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -54,12 +65,17 @@ class TwinNameServer:
     faults: Faults = field(default_factory=Faults)
     frozen_at: Version | None = None
 
+    @property
+    def answers(self) -> bool:
+        return not (self.stopped or self.faults.silent or self.faults.servfail)
+
 
 class ZoneWorld:
     """The true state of one zone, shared by all its `TwinZone` ports, one for each controller.
 
     `servers`: in the policy's order; the first is the primary. `strand`: so many changes are accepted but reach no
-    server until the next change, as can happen at a provider with an API.
+    server until the next change, as can happen at a provider with an API. `unhealthy`: the set identifiers of the routing
+    records whose targets the provider finds unhealthy.
     """
 
     def __init__(self, zone: Zone, clock: Clock) -> None:
@@ -71,6 +87,7 @@ class ZoneWorld:
         self.updates = 0
         self.strand = 0
         self.resolvers_keep_s = 0.0
+        self.unhealthy: set[str] = set()
         self._undelivered: Version | None = None
         self._versions = [Version(serial=1, since_mono=float("-inf"), record_sets={}, fences={})]
         self._update_times: list[float] = []
@@ -92,12 +109,21 @@ class ZoneWorld:
         """Change record sets without checking fences, as another tool would."""
         wanted = [canonical_record_set(item) for item in record_sets]
         kept = {key: item for key, item in self.current.record_sets.items() if key not in remove}
-        self._publish({**kept, **{item.key: item for item in wanted}}, self.current.fences)
+        self._publish(record_sets={**kept, **{item.key: item for item in wanted}})
+
+    def set_routing(self, name: str, records: Sequence[RoutingRecord]) -> None:
+        """Write the routing records of a name, as their owner does. The TXT record stays."""
+        held = self.current.routed.get(name) or RoutedName(name=name, records=())
+        self._publish(routed={**self.current.routed, name: replace(held, records=tuple(records))})
+
+    def is_healthy(self, record: RoutingRecord) -> bool:
+        """Whether the provider finds the target of a routing record healthy."""
+        return record.identifier not in self.unhealthy
 
     def set_fence(self, fence: FenceRecord) -> None:
         """Write a fence, as another owner or leader would."""
         fences = {**self.current.fences, fence.application: FenceRecord.parse(fence.text)}
-        self._publish(self.current.record_sets, fences)
+        self._publish(fences=fences)
 
     @property
     def pending(self) -> bool:
@@ -121,8 +147,14 @@ class ZoneWorld:
 
     def apply(self, change: ZoneChange) -> str:
         """Apply a change if all its preconditions hold. Returns "", or the precondition that failed."""
-        current = self.current
+        current, routed = self.current, dict(self.current.routed)
         for item in change.changes:
+            if item.after.steered:
+                held = routed.get(item.after.name)
+                if held is None or (after := held.changed(item)) is None:
+                    return item.after.name
+                routed[after.name] = after
+                continue
             here = current.record_sets.get(canonical_record_set(item.after).key)
             if values_of(here) != values_of(item.before):
                 return f"{item.after.name} {item.after.record_type}"
@@ -134,10 +166,11 @@ class ZoneWorld:
             self._undelivered = self.current if self.strand > 0 else None
             self.strand -= self._undelivered is not None
             fence = FenceRecord.parse(change.fence_after.text)
-            wanted = [canonical_record_set(item.after) for item in change.changes]
+            wanted = [canonical_record_set(item.after) for item in change.changes if not item.after.steered]
             self._publish(
-                {**current.record_sets, **{item.key: item for item in wanted}},
-                {**current.fences, change.application: fence},
+                record_sets={**current.record_sets, **{item.key: item for item in wanted}},
+                fences={**current.fences, change.application: fence},
+                routed=routed,
             )
             self.updates += 1
         return ""
@@ -167,13 +200,10 @@ class ZoneWorld:
         old_enough = (version for version in reversed(self._versions) if version.since_mono <= limit)
         return next(old_enough, self._versions[0])
 
-    def _publish(
-        self, record_sets: Mapping[RecordKey, RecordSet], fences: Mapping[ApplicationName, FenceRecord]
-    ) -> None:
+    def _publish(self, **content: Any) -> None:
+        """Add a version in which these fields are new."""
         now = self.clock.now().mono
-        following = Version(
-            serial=self.current.serial + 1, since_mono=now, record_sets=record_sets, fences=fences
-        )
+        following = replace(self.current, serial=self.current.serial + 1, since_mono=now, **content)
         oldest = now - max((server.lag_s for server in self.servers), default=0.0) - self.resolvers_keep_s
         needed = max(
             (index for index, item in enumerate(self._versions) if item.since_mono <= oldest), default=0
@@ -195,11 +225,19 @@ class TwinZone:
         self._serial: int | None = None
         self._keys: dict[tuple[str, str], RecordKey] = {}
         """Names and types that were asked for, in the zone's spelling: parsing a name costs more than the rest of a read."""
+        self._listing = Listing(others=Steering(zone=self.name))
+        self._api = ApiReadBack(
+            self._zone.provider, mono=lambda: self._clock.now().mono, progress=_settled, read=self._read_again
+        )
+
+    def follow(self, policy: Policy) -> None:
+        """Follow the steered names of a policy."""
+        self._listing = Listing.of(policy, self.name)
 
     @property
     def capabilities(self) -> ZoneCapabilities:
-        """The capabilities of a zone with RFC 2136 updates."""
-        return CAPABILITIES["rfc2136"]
+        """The capabilities of the zone's provider."""
+        return CAPABILITIES[self._zone.provider]
 
     async def read(
         self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
@@ -213,9 +251,11 @@ class TwinZone:
         await self._reach(sent_changes=False)
         version = self._world.current
         found = {key: version.record_sets[key] for key in asked if key in version.record_sets}
-        for name, _ in asked:
+        for name, kind in asked:
             alias = (name, RecordType.CNAME.value)
-            if alias in version.record_sets:
+            if kind == RecordType.STEERED and name in version.routed:
+                found[name, kind] = self._steered(version.routed[name])
+            elif alias in version.record_sets:
                 found[alias] = version.record_sets[alias]
         await self._clock.sleep(self._delay_s)
         return ZoneState(
@@ -248,7 +288,7 @@ class TwinZone:
                 raise Rejected(f"{where}: the primary refuses updates (REFUSED)", target=self.name)
             if self._world.throttled():
                 raise OutcomeUnknown(f"{where}: the primary answers SERVFAIL to an update", target=self.name)
-            different = self._world.apply(change)
+            different, self._api.changed_at = self._world.apply(change), self._clock.now().mono
             fence = self._world.current.fences.get(change.application)
             if not different and faults.lose_answers > 0:
                 faults.lose_answers -= 1
@@ -265,8 +305,12 @@ class TwinZone:
             self._serial = self._world.current.serial
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """Compare all servers with these record sets, in parallel. A silent server takes the whole timeout."""
-        wanted = [canonical_record_set(item) for item in record_sets]
+        """Compare all servers with these record sets, in parallel. A silent server takes the whole timeout.
+
+        Servers show the change of a steered name by their serial alone, and the API shows its members.
+        """
+        wanted = [canonical_record_set(item) for item in record_sets if not item.steered]
+        steered = tuple(item for item in record_sets if item.steered and not item.unwritable)
         await self._clock.sleep(self._delay_s)
         serial = self._serial if self._serial is not None else self._world.current.serial
         answers = tuple(self._answer_of(server, wanted, serial) for server in self._world.servers)
@@ -276,14 +320,19 @@ class TwinZone:
             own = ServerAnswer(
                 server="its API", answered=True, matches=False, detail="under way", pending=True
             )
-            answers = (*answers, own)
-        return answers
+            return (*answers, own)
+        return (*answers, *await self._api.answer(steered, alone=False)) if steered else answers
 
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """The answers of resolvers. They ask the last server, and cache for `resolvers_keep_s`."""
         wanted = [canonical_record_set(item) for item in record_sets]
         version = self._world.resolved()
-        right = all(item.same_data(version.record_sets.get(item.key)) for item in wanted)
+        right = all(
+            not self._fallbacks(item, [("resolver", version)])
+            if item.steered
+            else item.same_data(version.record_sets.get(item.key))
+            for item in wanted
+        )
         await self._clock.sleep(self._delay_s)
         return tuple(
             ServerAnswer(
@@ -296,9 +345,10 @@ class TwinZone:
         )
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """Plain records have no members."""
-        del record_sets
-        return ()
+        """Ask the servers that answer for the members of steered names that should get no clients."""
+        await self._clock.sleep(2 * self._delay_s)
+        served = [(server.name, self._world.seen_by(server)) for server in self._answering()]
+        return tuple(one for held in record_sets if held.steered for one in self._fallbacks(held, served))
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
         """Report the problems that the active faults cause."""
@@ -315,7 +365,7 @@ class TwinZone:
                 problems.append(f"{item.name}: a CNAME stands where other records shall be")
         found = [RightProblem(target=self.name, sentence=sentence) for sentence in problems]
         for server in self._world.servers:
-            if server.stopped or server.faults.silent or server.faults.servfail:
+            if not server.answers:
                 sentence = f"name server {server.name} does not answer for {self._zone.apex}"
                 found.append(RightProblem(target=self.name, sentence=sentence, warning=True))
         return tuple(found)
@@ -327,9 +377,27 @@ class TwinZone:
     def forget(self) -> None:
         """Forget the serial of our last change."""
         self._serial = None
+        self._api.forget()
 
     async def close(self) -> None:
         """Do nothing: there are no connections."""
+
+    def _answering(self) -> list[TwinNameServer]:
+        return [server for server in self._world.servers if server.answers]
+
+    def _steered(self, held: RoutedName) -> RecordSet:
+        return held.read(self._listing.steerings.get(held.name, self._listing.others))
+
+    async def _read_again(self, record_sets: Sequence[RecordSet]) -> tuple[RecordSet, ...]:
+        return (await self.read(record_sets, ())).record_sets
+
+    def _fallbacks(self, held: RecordSet, served: Sequence[tuple[str, Version]]) -> list[Fallback]:
+        answers = [
+            (server, version.routed[held.name].answered(self._world.is_healthy))
+            for server, version in served
+            if held.name in version.routed
+        ]
+        return list(fallbacks_of(held, answers))
 
     async def _reach(self, *, sent_changes: bool) -> None:
         """Reach the primary. Raises the errors that come before it looks at the content."""
@@ -360,7 +428,7 @@ class TwinZone:
         )
 
     def _answer_of(self, server: TwinNameServer, wanted: Sequence[RecordSet], serial: int) -> ServerAnswer:
-        if server.stopped or server.faults.silent or server.faults.servfail:
+        if not server.answers:
             return ServerAnswer(server=server.name, answered=False, matches=False, detail="no answer")
         version = self._world.seen_by(server)
         if version.serial < serial:
@@ -383,7 +451,8 @@ class TwinZone:
     def _key_of(self, name: str, kind: str) -> RecordKey:
         """Raises Rejected for a type that failover does not manage, and for a name outside the zone."""
         if (name, kind) not in self._keys:
-            rdata_type(kind)
+            if kind != RecordType.STEERED:
+                rdata_type(kind)
             self._keys[name, kind] = (self._absolute_name(name), kind)
         return self._keys[name, kind]
 
@@ -392,6 +461,12 @@ class TwinZone:
         if not absolute.is_subdomain(absolute_name(self._zone.apex)):
             raise Rejected(f"zone {self.name}: {name} lies outside {self._zone.apex}", target=self.name)
         return absolute.to_text()
+
+
+async def _settled(change: str) -> Progress:
+    """The API's progress of a change. `ZoneWorld.pending` stands for one that is not settled."""
+    del change
+    return Progress.SETTLED
 
 
 def values_of(record_set: RecordSet | None) -> tuple[str, ...]:
