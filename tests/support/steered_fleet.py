@@ -121,6 +121,7 @@ class SteeredFleet(TwinFleet):
     async def start(self) -> None:
         """Boot a controller, and wait until it finds every cluster healthy."""
         context = self.boot().context
+        await self.until(lambda: context.observed.zones, seconds=10)
         if not self._vantages:
             self.start_vantages()
         await self.until(lambda: context.judgement.warm_up is None, seconds=120, step=1)

@@ -107,6 +107,12 @@ class TwinFleet:
             if not entry.controller:
                 self._vantages.append(self._vantage(entry.name))
 
+    def update_vantages(self) -> None:
+        """The vantages pull the controller's list of probes."""
+        assert self.controller is not None
+        for runner in self._vantages:
+            runner.update(self.controller.definitions, self.controller.policy.generation)
+
     def _vantage(self, name: str) -> ProbeRunner:
         region = next(entry.region for entry in self.policy.fleet.vantages if entry.name == name)
         runner = ProbeRunner(

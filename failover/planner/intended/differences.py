@@ -56,7 +56,8 @@ def compare(
         ]
         if application.name in busy:
             explain = f"failover explain {application.name}"  # every other command would find it busy
-            differences = [replace(one, command=explain) for one in differences if one.failing]
+            urgent = (one for one in differences if one.failing or one.code == "member-on")
+            differences = [replace(one, command=explain) for one in urgent]
         else:
             differences += (*_of_versions(fleet, application), *_of_replicas(fleet, application, returns))
             differences += _left_behind(fleet, application)

@@ -67,7 +67,9 @@ def _of_values(one: _Name, held: RecordSet, goal: frozenset[str]) -> Iterator[Di
     fleet, application, name, duties = one.fleet, one.application, one.name, one.duties
     current, what = values_of(name, held), name.label
     moving = any(busy == application.name for busy, _ in fleet.snapshot.busy)
-    on = switched_on(fleet, application, held, duties) if switches(name, held) and not moving else []
+    on = switched_on(fleet, application, held, duties) if switches(name, held) else []
+    if moving:  # the run may have switched them on itself, unless the zone's memory shows otherwise
+        on = [found.value for found in held.resting if found.overwritten and found.value in on]
     if on:
         sentence = f"somebody has switched {some(one.clusters(on))} on again in {what}; it was moved away from, and no failback has returned it"
         yield one.difference("member-on", sentence, f"failover dns repair {name.zone}")
