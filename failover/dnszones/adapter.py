@@ -10,18 +10,20 @@ from failover.dnszones.readback.delegated_servers import DelegatedServers, Publi
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
 from failover.dnszones.wire.names import absolute_name
-from failover.model.errors import Conflict, TargetError, Unavailable
+from failover.model.errors import Conflict, Rejected, TargetError, Unavailable
 from failover.model.members import Fallback
 from failover.model.permit import Permit
 from failover.model.policy import Policy
 from failover.model.ports import DNSZone
 from failover.model.records import (
     CAPABILITIES,
+    FenceRecord,
     RecordSet,
     ServerAnswer,
     ZoneCapabilities,
     ZoneChange,
 )
+from failover.model.scratch_names import is_scratch
 from failover.model.zones import NameServer, Zone
 
 
@@ -64,6 +66,35 @@ class ZoneAdapter(DNSZone, ABC):
             self.entry.resolvers if self.private or not self.entry.authoritative else self.entry.authoritative
         )
         return await fallbacks(self.entry, servers, record_sets)
+
+    async def remove_scratch(
+        self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None
+    ) -> int:
+        """Delete these record sets of a selftest and its `fence`, in one atomic change. Returns how many existed.
+
+        Raises Rejected for any other name (I14), Conflict if the zone has another fence, and the errors of `change`.
+        """
+        if permit.target != self.name:
+            raise Rejected(f"{self.where}: the permit is for {permit.target}", target=self.name)
+        for name, kind in keys:
+            if kind not in ("A", "TXT") or not is_scratch(name, self.entry.apex):
+                raise Rejected(
+                    f"{self.where}: {name} {kind} is no scratch record, and is never deleted",
+                    target=self.name,
+                )
+        return await self._remove(permit, keys, fence)
+
+    @abstractmethod
+    async def _remove(
+        self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None
+    ) -> int:
+        """Reads the fence last: records that another selftest has just created come with its fence."""
+
+    def _require_scratch_fence(self, found: Sequence[FenceRecord], expected: FenceRecord | None) -> None:
+        if next(iter(found), None) != expected:
+            raise Conflict(
+                f"{self.where}: another selftest has changed the scratch records", target=self.name
+            )
 
     async def _ask_servers(
         self, ask: Callable[[NameServer, bool], Awaitable[ServerAnswer]]

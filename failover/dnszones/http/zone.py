@@ -13,7 +13,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import HTTPS
 from failover.dnszones.change_rules import refuse_unsafe_change
 from failover.dnszones.conflicts import Unexplained
@@ -30,6 +29,7 @@ from failover.dnszones.http.provider_records import (
     fences_of,
 )
 from failover.dnszones.http.requests import Answer, Requests
+from failover.dnszones.http.scratch_removal import ScratchRemoval
 from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.authoritative import verify_server
 from failover.dnszones.readback.delegated_servers import Published
@@ -78,7 +78,7 @@ URGENT_AFTER_CHANGE_S = 60.0
 """Reads in this time after a change belong to it: they may use the part of the budget that is reserved for failovers."""
 
 
-class ProviderZone(ZoneAdapter, ProviderObjects):
+class ProviderZone(ScratchRemoval, ProviderObjects):
     """One zone behind an HTTP API. A subclass has the provider's requests and objects.
 
     Its methods that are not `async` run in the zone's threads, and raise the errors of `model.errors` only.
@@ -323,6 +323,11 @@ class ProviderZone(ZoneAdapter, ProviderObjects):
         self._obstacles = obstacles_of(self._listing.names, listed, self._apex.to_text())
         self._obstacles_at = self._mono()
         return listed
+
+    async def checks_of(self, records: Sequence[RoutingRecord]) -> Checks:
+        """The account's health checks, as far as these records need them. Never raises TargetError."""
+        await self._read_checks_of(records, urgent=False)
+        return self._checks_read
 
     async def quotas(self) -> tuple[Quota, ...]:
         """The zone's record sets, and the requests left by our own count. Other programs may use the account as well."""

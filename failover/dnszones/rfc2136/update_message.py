@@ -98,6 +98,15 @@ def build_update(
     return message
 
 
+def build_removal(zone: Zone, held: Sequence[dns.rrset.RRset]) -> dns.update.UpdateMessage:
+    """The unsigned message that deletes these RRsets, if all are as they were read."""
+    message = dns.update.UpdateMessage(absolute_name(zone.apex))
+    for rrset in held:
+        message.present(rrset.name, *rrset)
+        message.delete(rrset.name, rrset.rdtype)
+    return message
+
+
 def too_large(zone: Zone, change: ZoneChange) -> Rejected:
     """The error for a change that does not fit one message."""
     return Rejected(

@@ -27,6 +27,7 @@ from failover.dnszones.rfc2136.tsig_key import load_key
 from failover.dnszones.rfc2136.update_message import (
     MovedHints,
     build_assertion,
+    build_removal,
     build_update,
     moved_hints,
     too_large,
@@ -50,6 +51,7 @@ from failover.dnszones.wire.names import (
 )
 from failover.dnszones.wire.tcp import BadAnswer, Connection, NoAnswer, NotSent, open_connection
 from failover.model.errors import (
+    Conflict,
     FencedOff,
     LocalFault,
     OutcomeUnknown,
@@ -68,6 +70,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
+from failover.model.scratch_names import SCRATCH
 from failover.model.zones import NameServer, Zone
 
 READS_MAX = 3
@@ -326,6 +329,37 @@ class RFC2136Zone(ZoneAdapter):
         self, permit: Permit, change: ZoneChange, hints: Sequence[MovedHints] = ()
     ) -> dns.rcode.Rcode:
         message = build_update(self.entry, change, hints)  # before the lock: another update may be on its way
+        try:
+            return await self._exchange_update(permit, message)
+        except dns.exception.TooBig:
+            raise too_large(self.entry, change) from None
+
+    async def _remove(
+        self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None
+    ) -> int:
+        self._own.forget()
+        found = await self._ask_all(
+            [(absolute_name(name), dns.rdatatype.from_text(kind)) for name, kind in keys]
+        )
+        found += await self._ask_all([(fence_name(SCRATCH, self._apex), dns.rdatatype.TXT)])
+        self._own.forget()
+        last = found[-1].rrset
+        self._require_scratch_fence([] if last is None else [fence_of(last, SCRATCH)], fence)
+        held = [one.rrset for one in found if one.rrset is not None]
+        rcode = (
+            await self._exchange_update(permit, build_removal(self.entry, held))
+            if held
+            else dns.rcode.NOERROR
+        )
+        if rcode in PRECONDITION_RCODES:
+            raise Conflict(
+                f"{self.where}: the scratch records have changed since they were read", target=self.name
+            )
+        if rcode != dns.rcode.NOERROR:
+            raise refused_update(rcode, zone=self.name, apex=self.entry.apex, key=self._key_name())
+        return len(held)
+
+    async def _exchange_update(self, permit: Permit, message: dns.message.Message) -> dns.rcode.Rcode:
         async with self._writing:
             for attempt in (1, 2):
                 try:
@@ -341,8 +375,6 @@ class RFC2136Zone(ZoneAdapter):
                         raise self._translate(error, sent_changes=False) from None
                 except WIRE_ERRORS as error:
                     raise self._translate(error, sent_changes=True) from None
-                except dns.exception.TooBig:
-                    raise too_large(self.entry, change) from None
         raise AssertionError("the second attempt returns or raises")
 
     async def _holds(self, change: ZoneChange) -> bool:

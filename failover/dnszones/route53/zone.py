@@ -28,6 +28,7 @@ from failover.dnszones.route53.health_checks import (
 )
 from failover.dnszones.route53.health_checks import PAGES_MAX as CHECK_PAGES_MAX
 from failover.dnszones.route53.records import identifier_of, name_of, records_of, switched_item
+from failover.dnszones.route53.scratch_records import latency_items
 from failover.dnszones.steering.routing_records import Checks, RoutingRecord
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
@@ -275,6 +276,8 @@ class Route53Zone(ProviderZone):
 
     def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
         """A weighted record that exists keeps its identifier."""
+        if record_set.routing is Routing.LATENCY:
+            return latency_items(self.entry, record_set, self._open().meta.partition)
         plain = {"Name": record_set.name, "Type": record_set.record_type.value, "TTL": record_set.ttl}
         if not record_set.weights:
             return ({**plain, "ResourceRecords": [{"Value": value} for value in record_set.values]},)

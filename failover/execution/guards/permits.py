@@ -3,7 +3,7 @@
 It is asked for each change of each run, after the intent is composed and before it is journaled.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from failover.execution.guards.admission import automation_blockers, is_automatic, overridden
 from failover.execution.guards.evidence import source_verdicts, stale_evidence, still_failing
@@ -14,6 +14,7 @@ from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.scale_rules import control_plane, scale_refusals
 from failover.execution.guards.velocity import room
 from failover.execution.runs.step_gate import WAITING, may_begin
+from failover.model.ids import Epoch, IntentId
 from failover.model.journal import (
     Intent,
     ObjectChange,
@@ -26,7 +27,9 @@ from failover.model.journal import (
 )
 from failover.model.permit import Permit
 from failover.model.reasons import Refusal
+from failover.model.scratch_names import SCRATCH, is_scratch
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
+from failover.model.zones import Zone
 
 HALTING = frozenset(
     {
@@ -43,6 +46,8 @@ RULES_ASKED = (
 )  # fmt: skip
 """What `grant` asks of a change (those that do not concern its kind have nothing to say)."""
 RULES_OF_A_FENCE = ("lease", "epoch", "journal", "doubt", "off-plan")
+SCRATCH_PERMIT_S = 60.0
+"""Longer than a provider may throttle one change."""
 
 assert set(RULES_ASKED) | HALTING | WAITING <= set(RULES)
 
@@ -74,6 +79,26 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
         target=change.target,
         rules=intent.rules,
         expires_mono=situation.acting_until,
+    )
+
+
+def grant_scratch(
+    zone: Zone, application: str, names: Iterable[str], *, epoch: Epoch, now_mono: float
+) -> Permit | Refusal:
+    """The permit for one change of a selftest. It may change scratch names and their fence, and nothing else (I14).
+
+    It needs no lease: no run reads or writes these names.
+    """
+    if application != SCRATCH:
+        return refuse("own-names", f"a selftest does not change the fence of {application}")
+    if other := next((name for name in names if not is_scratch(name, zone.apex)), None):
+        return refuse("own-names", f"{other} is no scratch name, and a selftest changes no other")
+    return Permit(
+        intent=IntentId(SCRATCH),
+        epoch=epoch,
+        target=zone.name,
+        rules=("own-names",),
+        expires_mono=now_mono + SCRATCH_PERMIT_S,
     )
 
 

@@ -11,6 +11,7 @@ from failover.model.parts import in_parts
 from failover.model.policy import ClusterEntry
 from failover.model.reasons import Problem
 from failover.model.records import CAPABILITIES, TTL_MAX_S, RecordChange, RecordSet, RecordType, label_of
+from failover.model.scratch_names import SCRATCH, is_scratch
 from failover.policy.compile import Parsed, identifiers_of, zones_of
 from failover.policy.lint.known_names import Known, placed_in
 
@@ -35,6 +36,15 @@ def check_name(
     yield from _zones(item, path, one, known)
     if name.startswith(FENCE_PREFIX):
         yield item.marked.problem((*path, "name"), "names under _failover-fence are the fence's own")
+    if any(is_scratch(name, apex) for apex in known.zones.values() if apex):
+        yield item.marked.problem(
+            (*path, "name"),
+            f"names under {SCRATCH} are the scratch names of `failover dns selftest`: choose another",
+        )
+    if number == 0 and item.document.metadata.name == SCRATCH:
+        yield item.marked.problem(
+            ("metadata", "name"), "`failover dns selftest` uses the fence of this name: choose another"
+        )
     if name.startswith(MEMORY_LABEL):
         yield item.marked.problem(
             (*path, "name"), f"names under {MEMORY_LABEL} hold the resting weights of others"
