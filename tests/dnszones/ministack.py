@@ -116,6 +116,17 @@ class MinistackWorld:
         await self._copy()
         self._mirroring = asyncio.create_task(self._mirror())
 
+    async def make_private(self) -> None:
+        """Go on with an empty private zone."""
+        made = await asyncio.to_thread(
+            self.client.create_hosted_zone,
+            Name=APEX,
+            CallerReference=str(time.monotonic_ns()),
+            VPC={"VPCRegion": "eu-west-1", "VPCId": "vpc-0123456789abcdef0"},
+            HostedZoneConfig={"PrivateZone": True},
+        )
+        self.zone = replace(self.zone, hosted_zone=str(made["HostedZone"]["Id"]).rpartition("/")[2])
+
     async def _mirror(self) -> None:
         while True:
             await asyncio.sleep(MIRROR_EVERY_S)
@@ -142,8 +153,12 @@ class MinistackWorld:
         ]
 
     def _checks(self) -> dict[str, HealthCheck]:
+        """ministack lists a flag that was set as `True`, which boto3 reads as false."""
         pages = self.client.get_paginator("list_health_checks").paginate()
-        return {item["Id"]: HealthCheck.of(item) for page in pages for item in page["HealthChecks"]}
+        listed = [item for page in pages for item in page["HealthChecks"]]
+        for config in (item["HealthCheckConfig"] for item in listed):
+            config.update(dict.fromkeys(config.keys() & {"Disabled", "Inverted"}, True))
+        return {item["Id"]: HealthCheck.of(item) for item in listed}
 
     def open(self, **changed: Any) -> DNSZone:
         zone = open_zone(replace(self.zone, **changed), mono=time.monotonic)

@@ -16,7 +16,7 @@ from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.rfc2136.update_message import build_update
 from failover.model.ids import ApplicationName
 from failover.model.parts import in_parts
-from failover.model.records import CAPABILITIES, RecordChange, RecordSet, RecordType, ZoneChange
+from failover.model.records import CAPABILITIES, WIRE_TYPES, RecordChange, RecordSet, RecordType, ZoneChange
 from failover.model.zones import NameServer, Zone
 
 from .worlds import APEX, ZONE, Writer
@@ -54,7 +54,7 @@ WORLDS = st.builds(
     lambda *told: tuple(changes_of(*told)),
     st.integers(2, 700),
     st.integers(5, 63),
-    st.sampled_from(RecordType),
+    st.sampled_from(WIRE_TYPES),
     st.tuples(st.integers(0, 6), st.integers(1, 6)),
 )
 

@@ -31,7 +31,7 @@ EXTERNAL_DNS = '"heritage=external-dns,external-dns/owner=blue,external-dns/reso
     [
         ({("shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "external-dns (owner blue, resource ingress/shop/web)"),
         ({("a-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "the TXT record a-shop.example.test."),
-        ({("k8s.cname-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, None, ""),
+        ({("k8s.cname-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
         ({("k8s-cname-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
         ({("_owner.a.shop.example.test.", "TXT"): ('"*octodns*"',)}, True, "belongs to octoDNS"),
         ({("shop.example.test.", "TXT"): ('"v=spf1 -all"',)}, None, ""),
@@ -54,7 +54,7 @@ EXTERNAL_DNS = '"heritage=external-dns,external-dns/owner=blue,external-dns/reso
         ({("shop.example.test.", "HTTPS"): ("1 . ipv6hint=2001:db8::10",)}, True, "remove its ipv6hint, or publish AAAA"),
         ({("_8443._https.shop.example.test.", "HTTPS"): (f"1 . ipv4hint={EAST}",)}, True, "remove its ipv4hint"),
         ({("web_shop.example.test.", "HTTPS"): (f"1 . ipv4hint={EAST}",)}, None, ""),
-        ({SHOP_A: ("alias of lb.example.net.",)}, True, "is an alias of lb.example.net."),
+        ({("shop.example.test.", "NS"): ("gslb.example.net.",)}, True, "is delegated to gslb.example.net."),
         ({("*.example.test.", "CNAME"): ("www.example.org.",)}, None, ""),
     ],
 )  # fmt: skip

@@ -16,7 +16,8 @@ import pytest
 from failover.dnszones import open_zone
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.rate_budget import AccountBudget, is_urgent, urgently
-from failover.dnszones.route53.zone import Route53Zone, _name
+from failover.dnszones.route53.records import name_of
+from failover.dnszones.route53.zone import Route53Zone
 from failover.model.errors import (
     Conflict,
     LocalFault,
@@ -261,8 +262,8 @@ async def test_a_provider_that_is_done_with_a_change_is_not_asked_about_it_again
     zone = provider.open()
     assert isinstance(zone, ProviderZone)
     asked: list[str] = []
-    settled = zone._is_settled
-    monkeypatch.setattr(zone, "_is_settled", lambda change: asked.append(change) or settled(change))
+    settled = zone._progress
+    monkeypatch.setattr(zone, "_progress", lambda change: asked.append(change) or settled(change))
     await create(zone, SHOP_EAST)
     await until_effective(zone, SHOP_EAST)
     assert len(set(asked)) == 1
@@ -278,19 +279,19 @@ async def test_a_change_that_is_made_while_the_one_before_is_asked_about_is_not_
     zone, who = provider.open(timeout_s=3.0), Writer()
     assert isinstance(zone, ProviderZone)
     fence = await create(zone, SHOP_EAST)
-    first, go_on = zone._last_change, threading.Event()
-    settled = zone._is_settled
+    first, go_on = zone._api.change, threading.Event()
+    settled = zone._progress
     monkeypatch.setattr(
-        zone, "_is_settled", lambda change: settled(change) if change != first else go_on.wait(10)
+        zone, "_progress", lambda change: settled(change) if change != first else go_on.wait(10)
     )
     asking = asyncio.create_task(zone.verify([SHOP_EAST]))
     await asyncio.sleep(0.2)
     provider.fake.faults.strand = 1
     await zone.change(who.permit(), who.change("plan-1", (SHOP_EAST, SHOP_WEST), fence_before=fence))
-    second = zone._last_change
+    second = zone._api.change
     go_on.set()
     await asking
-    assert zone._last_change == second != first
+    assert zone._api.change == second != first
     answers = await zone.verify([SHOP_WEST])
     assert [answer.detail for answer in answers if answer.pending] == [f"change {second} is in progress"]
 
@@ -303,7 +304,7 @@ async def test_a_change_whose_outcome_is_unknown_leaves_nothing_to_ask_about(pro
     provider.fake.faults.drop_changes = 1
     with pytest.raises(OutcomeUnknown):
         await zone.change(who.permit(), who.change("plan-1", (SHOP_EAST, SHOP_WEST), fence_before=fence))
-    assert zone._last_change == ""
+    assert zone._api.change == ""
 
 
 async def test_a_change_under_way_is_asked_for_often_at_first_and_ever_more_rarely(
@@ -345,8 +346,8 @@ async def test_weights_that_the_api_cannot_tell_now_are_not_taken_for_served(pro
 
 
 def test_a_wildcard_of_route_53_is_no_number() -> None:
-    assert _name({"Name": r"\052.example.test."}) == "*.example.test."
-    assert _name({"Name": r"a\100b.example.test."}) == r"a\@b.example.test."
+    assert name_of(r"\052.example.test.") == "*.example.test."
+    assert name_of(r"a\100b.example.test.") == r"a\@b.example.test."
 
 
 async def test_a_wrong_secret_is_our_fault(tmp_path: Path) -> None:
@@ -369,27 +370,25 @@ async def test_a_wrong_secret_is_our_fault(tmp_path: Path) -> None:
 
 
 async def test_what_we_cannot_write_is_read_honestly_and_never_replaced(tmp_path: Path) -> None:
-    """An alias, or a record with a health check of somebody's, belongs to no cluster, and is no missing name either."""
+    """A record of several values under one weight belongs to no cluster, and is no missing name either."""
     world = Route53World(tmp_path)
     await world.start()
     try:
         zone, who = world.open(), Writer()
         key = ("shop.example.test.", "A", "theirs")
         plain = world.fake.rrsets[("example.test.", "NS", "")]
-        world.fake.checks["c1"] = None  # type: ignore[assignment]
         world.fake.rrsets[key] = replace(
-            plain, name=key[0], kind="A", values=(EAST,), identifier="theirs", weight=1, check="c1"
+            plain, name=key[0], kind="A", values=(EAST, WEST), identifier="theirs", weight=1
         )
         found = (await zone.read([SHOP_EAST], [])).find(SHOP_EAST.name, RecordType.A)
         assert found is not None
-        assert found.values == ("health-checked record theirs",)
-        with pytest.raises(Rejected, match="not a value"):
+        assert found.values == ("weighted record theirs of 2 values",)
+        with pytest.raises(Rejected, match="never replaces"):
             await zone.change(who.permit(), who.change("plan-1", (found, SHOP_WEST)))
         with pytest.raises(Conflict):
             await zone.change(who.permit(), who.change("plan-1", (None, SHOP_WEST)))
-        assert world.fake.rrsets[key].values == (EAST,)
+        assert world.fake.rrsets[key].values == (EAST, WEST)
     finally:
-        world.fake.checks.clear()
         await world.close()
 
 

@@ -184,8 +184,8 @@ async def test_checks_that_cannot_be_listed_hide_no_record_set_and_the_last_list
     assert "ListHealthChecks and CreateHealthCheck" in said
     before = world.fake.requests
     await zone.read([PLAIN], [SHOP])
-    assert world.fake.requests == before + 2, (
-        "the name and the fence: the listing is asked for now and then only"
+    assert world.fake.requests == before + 3, (
+        "the name, its resting weights and the fence: the listing is asked for now and then only"
     )
     world.fake.faults.checks_denied = False
     now[0] += 61.0

@@ -6,6 +6,9 @@ TWO_PROVIDERS = (
 )
 RUN_ELSEWHERE = {
     "It needs a lab with other DNS providers. tests/lab/test_faults.py types it.": TWO_PROVIDERS,
+    "It needs a lab at Route 53. The scenario `region-loss-steered` plays the same.": (
+        "failover lab up --dns route53 --steer",
+    ),
     "It needs notifiers. tests/notifiers/test_lab.py types it.": ("failover notify test",),
     "It never ends. tests/dashboard runs it.": ("failover dashboard --state /var/lib/failover",),
     "It needs a state directory of its own. tests/remote/test_pushing.py runs it.": (

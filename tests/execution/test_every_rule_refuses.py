@@ -279,6 +279,7 @@ CASES: list[tuple[str, Callable[[], Asked]]] = [
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": FEWER})),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": ReadinessReading({(SOUTH, WEB): "no answer in time", (WEST, WEB): "429"})})),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release")),
+    ("still-answered", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": replace(READY, answered="shop.example.test. is still answered with north-1")})),
     ("shed", giving_up),
     ("single-writer", lambda: Asked(situation={"policy": SINGLE})),
     ("not-ours", applied),

@@ -50,6 +50,7 @@ def test_every_rule_of_the_planner_stands_in_the_table() -> None:
         "unknown-cluster",
         "nothing-to-fail-back",
         "empty-record-set",
+        "unwritable",
         "no-manifests",
         "refused",
         "terminating",

@@ -30,7 +30,7 @@ from failover.model.journal import EffectResult, RunState
 from failover.model.observation import Outcome, Signal
 from failover.model.permit import Permit
 from failover.model.policy import Timing, VantageEntry
-from failover.model.records import FenceRecord, RecordSet, RecordType, ServerAnswer, Verification
+from failover.model.records import WIRE_TYPES, FenceRecord, RecordSet, RecordType, ServerAnswer, Verification
 from failover.model.time import Now
 from failover.model.verdict import SignalState, SignalView, Verdict, VerdictKind, Vote, VoteView
 from tests.support.policies import WEB, policy
@@ -208,7 +208,7 @@ def test_a_record_set_is_the_same_only_in_everything_that_a_client_sees() -> Non
         replace(one, record_type=RecordType.AAAA),
     ):
         assert not one.same_data(other)
-    assert {item.value for item in RecordType} == {"A", "AAAA", "CNAME"}, "never NS, SOA, DS (I14)"
+    assert {item.value for item in WIRE_TYPES} == {"A", "AAAA", "CNAME"}, "never NS, SOA, DS (I14)"
 
 
 def test_unknown_has_not_landed() -> None:

@@ -38,7 +38,8 @@ class CheckedEndpoint:
     config: dict[str, Any]
 
 
-OFF = "the members that are switched off"
+OFF = "always-fails"
+"""Stands for that check where the others have their address."""
 ALWAYS_FAILS = CheckedEndpoint(
     value=OFF,
     reference=f"{PREFIX}:always-fails",
@@ -100,6 +101,7 @@ class ListedCheck(NamedTuple):
     id: str
     reference: str
     config: Mapping[str, Any]
+    version: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,11 +126,14 @@ class ListedChecks:
         return any(row.id == number and not row.reference.startswith(f"{PREFIX}:") for row in self.rows)
 
     def for_steering(self) -> Checks:
+        off = self.unedited(ALWAYS_FAILS)
         return Checks(
             every=frozenset(row.id for row in self.rows),
-            off=self.unedited(ALWAYS_FAILS),
+            off=off,
             failing=frozenset(
-                row.id for row in self.rows if row.config.get("Disabled") and row.config.get("Inverted")
+                row.id
+                for row in self.rows
+                if row.id == off or (row.config.get("Disabled") and row.config.get("Inverted"))
             ),
             controls=frozenset(row.id for row in self.rows if row.config.get("Type") == "RECOVERY_CONTROL"),
         )
@@ -136,6 +141,8 @@ class ListedChecks:
     def unedited(self, endpoint: CheckedEndpoint) -> str:
         """Like `of`, but "" also if somebody has edited the check, so that it differs from the endpoint's probe."""
         number = self.of(endpoint)
+        if endpoint is ALWAYS_FAILS and any(row.id == number and row.version == 1 for row in self.rows):
+            return number
         listed = next((dict(row.config) for row in self.rows if row.id == number), {})
         if "IPAddress" in listed.keys() & endpoint.config and ip_address(listed["IPAddress"]) == ip_address(
             endpoint.value
@@ -163,7 +170,12 @@ def checks_page(ask: Ask, marker: str, *, where: str, target: str) -> tuple[tupl
     if not isinstance(listed, Sequence) or not isinstance(more, bool) or (more and not following):
         raise Unavailable(f"{where}: the answer is not a list of health checks", target=target)
     rows = tuple(
-        ListedCheck(str(item["Id"]), str(item.get("CallerReference", "")), item.get("HealthCheckConfig", {}))
+        ListedCheck(
+            str(item["Id"]),
+            str(item.get("CallerReference", "")),
+            item.get("HealthCheckConfig", {}),
+            int(item.get("HealthCheckVersion", 0)),
+        )
         for item in listed
     )
     return rows, following if more else ""

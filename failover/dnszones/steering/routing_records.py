@@ -1,10 +1,10 @@
 """A provider's routing records and health checks, in terms that all providers share."""
 
 from dataclasses import dataclass
+from ipaddress import ip_address
 
-from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.dns_names import absolute_name
 from failover.model.members import Routing, Weight
-from failover.model.records import RecordType
 
 ALIAS_TTL_S = 60
 """An alias has no TTL of its own. This is the one of a load balancer."""
@@ -54,5 +54,7 @@ class Checks:
 
 def endpoint_key(target: str) -> str:
     """One spelling of an address or a host name: without case, and without the `dualstack.` of AWS."""
-    address = canonical_value(RecordType.A, target)
-    return address if ":" in address else absolute_name(address).removeprefix("dualstack.")
+    try:
+        return str(ip_address(target))
+    except ValueError:
+        return absolute_name(target).removeprefix("dualstack.")

@@ -1,0 +1,220 @@
+"""Records that cannot be steered or changed: the live check, plans and survivability say so before any incident."""
+
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from failover.controller.live_check import check_zone
+from failover.dnszones import open_zone
+from failover.dnszones.route53.zone import Route53Zone
+from failover.model.ids import Domain, DomainKind
+from failover.model.inventory import RightProblem
+from failover.model.policy import Policy
+from failover.model.records import RecordType, ZoneState
+from failover.model.snapshot import Snapshot
+from failover.model.time import Now
+from failover.model.verdict import Judgement
+from failover.model.zones import Publish
+from failover.planner import survivability, what_if
+from tests.dnszones.worlds import CloudDNSWorld, LoopClock, Route53World
+from tests.support.policies import NAME
+
+from .owners import ADDRESSES, Owner, Row, alias, host, mark, steering, valued, weighted_items
+
+BOTH = [alias("north", Weight=1), alias("south", Weight=1)]
+NORTH = Domain(kind=DomainKind.REGION, name="north")
+
+
+async def looked_at(policy: Policy, *, prepared: bool = True) -> tuple[list[RightProblem], Snapshot]:
+    zone = open_zone(policy.zones[0], mono=time.monotonic)
+    zone.follow(policy)
+    try:
+        if prepared and isinstance(zone, Route53Zone):
+            await zone.prepare((), await zone.find_checks(()))
+        found = await check_zone(policy, zone)
+        state: ZoneState = await zone.read(
+            [(one.name, one.record_type.value) for one in policy.applications[0].dns], ()
+        )
+    finally:
+        await zone.close()
+    now: Now = LoopClock().now()
+    return found, Snapshot(
+        now=now, policy_generation=policy.generation, judgement=Judgement(verdicts=()), zones=(state,)
+    )
+
+
+async def assert_refused(policy: Policy, words: str, **how: Any) -> None:
+    found, snapshot = await looked_at(policy, **how)
+    assert any(words in one.sentence for one in found if not one.warning), found
+    (part,) = what_if(snapshot, policy, NORTH).applications
+    assert not part.records
+    (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
+    assert [words in one.sentence and one.certain for one in outcome.names] == [True]
+    assert outcome.survives is False
+
+
+@pytest.mark.parametrize(
+    ("rows", "words"),
+    [
+        ([], "failover creates none"),
+        ([BOTH[0], alias("legacy", Weight=1)], "no member leads to the endpoint of south-1"),
+        (
+            [valued("both", "A", ADDRESSES["north"], ADDRESSES["south"], Weight=1)],
+            "leads to north-1 and south-1",
+        ),
+        ([*BOTH, alias("again", target=host("north"), Weight=1)], "north-1 has several members"),
+        ([*BOTH, alias("north", "AAAA", Weight=1)], "south-1 has an A member and no AAAA member"),
+        (
+            [*BOTH, alias("north", "AAAA", Weight=1), alias("south", "AAAA", Weight=0)],
+            "only one of A and AAAA",
+        ),
+        (
+            [*BOTH, alias("north", "AAAA", Region="eu-west-1"), alias("south", "AAAA", Region="us-east-1")],
+            "routed differently",
+        ),
+        ([alias("north", Weight=0), alias("south", Weight=0)], "all of its weights are 0"),
+        (
+            [
+                alias("north", GeoLocation={"ContinentCode": "EU"}),
+                alias("south", GeoLocation={"CountryCode": "*"}),
+            ],
+            "by geography",
+        ),
+        ([valued("", "A", ADDRESSES["north"], ADDRESSES["south"])], "is a plain A record"),
+        ([*BOTH, mark(f"a-{NAME}", "north")], "externalDns: create-only"),
+        ([*BOTH, mark(f"edns-a.{NAME}", "north")], "belongs to external-dns"),
+        ([*BOTH, mark(f"_edns.a-{NAME}", "north")], "belongs to external-dns"),
+        ([*BOTH, valued("", "NS", "ns.example.net.")], "is delegated to ns.example.net."),
+        (
+            [*BOTH, valued("", "TXT", '"north had 50"', name=f"_failover-resting.{NAME}")],
+            "which failover did not write",
+        ),
+    ],
+)
+async def test_a_name_that_cannot_be_steered_is_named_with_its_remedy(
+    route53: Route53World, rows: Sequence[Row], words: str
+) -> None:
+    route53.fake.put(*rows) if rows else None
+    await assert_refused(steering(route53.zone, "north", "south"), words)
+
+
+async def test_a_nested_alias_is_refused(route53: Route53World) -> None:
+    inner = f"eu.{NAME}"
+    nested = alias("north", target=inner, Weight=1)
+    nested["AliasTarget"]["HostedZoneId"] = route53.zone.hosted_zone
+    route53.fake.put(alias("north", name=inner, Weight=1), nested, BOTH[1])
+    await assert_refused(steering(route53.zone, "north", "south"), "has routing records of its own")
+
+
+async def test_a_record_of_a_traffic_policy_is_refused(route53: Route53World) -> None:
+    route53.fake.put(*BOTH)
+    route53.fake.rrsets |= {
+        key: replace(one, instance="i-1") for key, one in route53.fake.rrsets.items() if one.alias
+    }
+    await assert_refused(steering(route53.zone, "north", "south"), "made by a traffic policy")
+
+
+async def test_members_with_routing_controls_are_refused(route53: Route53World) -> None:
+    check = await Owner(route53.zone).check(
+        Type="RECOVERY_CONTROL", RoutingControlArn="arn:aws:route53-recovery-control::1:x"
+    )
+    route53.fake.put(
+        alias("north", Failover="PRIMARY", HealthCheckId=check), alias("south", Failover="SECONDARY")
+    )
+    await assert_refused(steering(route53.zone, "north", "south"), "routing control of ARC")
+
+
+async def test_latency_members_need_the_check_that_always_fails(route53: Route53World) -> None:
+    route53.fake.put(alias("north", Region="eu-west-1"), alias("south", Region="us-east-1"))
+    policy = steering(route53.zone, "north", "south")
+    await assert_refused(policy, "`failover dns prepare example-test` creates it", prepared=False)
+    assert (await looked_at(policy))[0] == []
+
+
+async def test_routing_by_geography_is_refused_at_cloud_dns(clouddns: CloudDNSWorld) -> None:
+    items = [
+        {"location": "europe-west1", "rrdatas": [ADDRESSES["north"]]},
+        {"location": "us-east1", "rrdatas": [ADDRESSES["south"]]},
+    ]
+    clouddns.fake.put({**weighted_items(), "routingPolicy": {"geo": {"items": items}}})
+    await assert_refused(steering(clouddns.zone, "north", "south"), "by geography")
+
+
+@pytest.mark.parametrize(
+    ("rows", "kind", "words"),
+    [
+        (
+            BOTH,
+            RecordType.A,
+            "it is an alias of dualstack.north-1.example.net., which failover never replaces: write `steer: true`",
+        ),
+        (BOTH, RecordType.CNAME, "beside which no CNAME can stand: write `steer: true`"),
+        (
+            [valued(one, "CNAME", host(one), Weight=100) for one in ("north", "south")],
+            RecordType.CNAME,
+            "it has weighted records",
+        ),
+        (
+            [valued("primary", "CNAME", host("north"), Failover="PRIMARY")],
+            RecordType.CNAME,
+            "it is a failover record primary,",
+        ),
+        (
+            [valued(one, "A", ADDRESSES[one], Weight=100) for one in ("north", "south")],
+            RecordType.A,
+            "it has weighted records",
+        ),
+    ],
+)
+async def test_a_name_without_steer_promises_no_change_of_routing_records(
+    route53: Route53World, rows: Sequence[Row], kind: RecordType, words: str
+) -> None:
+    route53.fake.put(*rows)
+    await assert_refused(
+        steering(route53.zone, "north", "south", record_type=kind, publish=Publish.FIRST), words
+    )
+
+
+@pytest.mark.parametrize(
+    ("row", "words"),
+    [
+        (valued("", "A", "192.0.2.200"), "leads to 192.0.2.200 and to no cluster"),
+        (
+            alias("north", "AAAA", Weight=1),
+            "AAAA sends clients to alias of dualstack.north-1.example.net. (north-1)",
+        ),
+    ],
+)
+async def test_records_that_would_keep_clients_fail_the_live_check(
+    route53: Route53World, row: Row, words: str
+) -> None:
+    route53.fake.put(valued("", "A", ADDRESSES["north"]))
+    route53.fake.put(row)
+    found, _ = await looked_at(steering(route53.zone, "north", "south", record_type=RecordType.A))
+    assert [words in one.sentence for one in found if not one.warning] == [True]
+
+
+async def test_the_mark_of_a_deleted_name_is_not_taken_for_the_apex(route53: Route53World) -> None:
+    route53.fake.put(
+        *({**row, "Name": "example.test."} for row in BOTH), mark("a-old.example.test.", "north")
+    )
+    assert (await looked_at(steering(route53.zone, "north", "south", name="example.test.")))[0] == []
+
+
+async def test_a_member_that_route_53_does_not_watch_puts_the_loss_of_its_api_region_in_doubt(
+    route53: Route53World,
+) -> None:
+    own = "shop.us-east-1.elb.example.net"
+    route53.fake.put(
+        valued("virginia", "CNAME", own, Weight=1), valued("south", "CNAME", host("south"), Weight=1)
+    )
+    policy = steering(route53.zone, "north", "south", identifiers=(("north-1", "virginia"),))
+    found, snapshot = await looked_at(policy)
+    assert [one.warning for one in found] == [True, True]
+    assert f'fqdn              = "{own}"' in found[0].snippet
+    north, south = survivability(snapshot, policy, [NORTH, replace(NORTH, name="south")]).outcomes
+    assert [(one.certain, "Route 53's API" in one.sentence) for one in north.names] == [(False, True)]
+    assert south.names == ()
