@@ -118,9 +118,7 @@ class Remote:
         try:
             line = self._connected(acting=route.leader)
             attempt.may_have_arrived = route.changes
-            status, answer = self._exchange(
-                line.connection, line.url, route.method, path, body, attempt.request_id
-            )
+            status, answer = self._exchange(line.connection, line.url, route.method, path, body, attempt)
         except NoController as error:
             attempt.why = str(error)
             if error.final is not None:
@@ -218,7 +216,7 @@ class Remote:
             parts.hostname or "", parts.port, timeout=HELLO_S, context=self._tls
         )
         try:
-            status, answer = self._exchange(connection, url, "GET", api.HELLO.path, None, "")
+            status, answer = self._exchange(connection, url, "GET", api.HELLO.path, None, None)
         except ssl.SSLCertVerificationError as error:
             sentence = f"{url}: its certificate is not trusted ({error.verify_message}); the token was not sent. Check `ca` in the client file"
             return NoController(sentence, final=Stop(exit_codes.ERROR, sentence))
@@ -245,21 +243,22 @@ class Remote:
         method: str,
         path: str,
         body: bytes | None,
-        request_id: str,
+        attempt: "_Attempts | None",
     ) -> tuple[int, Any]:
         headers = {
             "Authorization": f"Bearer {self.context.token}",
             "Content-Type": "application/json",
             "Accept-Encoding": "gzip",
             api.VERSION_HEADER: str(api.API_VERSION),
-            api.REQUEST_HEADER: request_id,
+            api.REQUEST_HEADER: attempt.request_id if attempt else "",
         }
         connection.request(method, urlsplit(url).path.rstrip("/") + path, body, headers)
-        while request_id and not select.select([connection.sock], [], [], QUIET_S)[0]:
+        while attempt and not select.select([connection.sock], [], [], QUIET_S)[0]:
             alive = self._greet(url)
             if isinstance(alive, NoController) or body is None:
                 raise TimeoutError
             alive.connection.close()
+            attempt.is_under_way()
         response = connection.getresponse()
         data = response.read()
         if response.getheader("Content-Type", "").startswith("application/json"):
@@ -281,6 +280,10 @@ class _Attempts:
         self.may_have_arrived, self.why = False, ""
         self._failing_since: float | None = None
         self._told, self.misdirected = False, 0
+
+    def is_under_way(self) -> None:
+        """The controller works on it. A balancer may cut the silent connection of a long command again and again."""
+        self._failing_since = None
 
     def unknown(self, why: str) -> str:
         return (

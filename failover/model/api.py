@@ -100,6 +100,16 @@ class Zones(TypedDict, total=False):
     zones: list[str]
 
 
+class OfZone(TypedDict):
+    zone: str
+
+
+class Preparing(OfZone):
+    """`create`: the missing checks that were shown, each by its `for`. If another is missing, none is created."""
+
+    create: list[str]
+
+
 class Revision(TypedDict, total=False):
     """0 for the policy in force."""
 
@@ -202,6 +212,35 @@ class Results(TypedDict):
     problems: NotRequired[list[str]]
 
 
+class Discovery(TypedDict):
+    """`names`: each with its members, and its `policy` line or the `reason` against one. `others`: at no cluster's endpoint."""
+
+    zone: str
+    provider: str
+    names: list[Data]
+    others: list[str]
+    notes: list[str]
+
+
+class ZoneChecks(TypedDict):
+    """`applications`: their weighted records get the checks by an adoption. `nothing`: why the zone needs no check."""
+
+    zone: str
+    checks: list[Data]
+    applications: list[str]
+    nothing: str
+
+
+class Selftest(TypedDict):
+    """`scratch`: the name below which it worked. `left_over`: record sets of an earlier selftest that it removed."""
+
+    zone: str
+    scratch: str
+    left_over: int
+    passed: bool
+    results: list[Data]
+
+
 class PolicyInForce(TypedDict):
     """`revision`: 0 while the controller follows a folder. `key`: makes the digests of Secrets; only for those who may push."""
 
@@ -278,6 +317,7 @@ PROBE = Route("probe", "Run every probe once from the controller.", Nothing, Res
 CHECK_LIVE = Route("check-live", "Check the rights in every cluster and zone.", Nothing, Results, leader=False)
 ZONE_STATUS = Route("zone-status", "Read DNS zones.", Zones, Results)
 ZONE_VERIFY = Route("zone-verify", "Ask the name servers of zones.", Zones, Results)
+ZONE_DISCOVER = Route("zone-discover", "Find the names of a zone that lead to the fleet.", OfZone, Discovery, leader=False)
 POLICY_GET = Route("policy-get", "The policy in force, or an earlier revision.", Revision, PolicyInForce, leader=False)
 POLICY_HISTORY = Route("policy-history", "The revisions of the policy.", Nothing, Results, leader=False)
 START = Route("start", "Start the plan that was shown. Runs about objects, and adoptions, need an admin.", Starting, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
@@ -291,6 +331,9 @@ ACK = Route("ack", "End hold-downs, or accept a rebuilt cluster.", OnTarget, Hel
 CORDON = Route("cordon", "Cordon a domain or a vantage.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 UNCORDON = Route("uncordon", "End a cordon.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 NOTIFY_TEST = Route("notify-test", "Send a test to notifiers.", Trial, Results, RESPONDER, changes=True, fleet=True)
+ZONE_CHECKS = Route("zone-checks", "The health checks that a zone needs.", OfZone, ZoneChecks, ADMIN, fleet=True)
+ZONE_PREPARE = Route("zone-prepare", "Create the missing health checks of a zone.", Preparing, ZoneChecks, ADMIN, changes=True, fleet=True)
+ZONE_SELFTEST = Route("zone-selftest", "Try a zone's provider on scratch names. The answer may take minutes.", OfZone, Selftest, ADMIN, changes=True, fleet=True)
 POLICY_CHECK = Route("policy-check", "Validate a policy as a push would.", Pushing, Pushed, ADMIN, fleet=True, bytes_max=LARGE_BYTES)
 POLICY_PUSH = Route("policy-push", "Store a policy, and put it in force.", Pushing, Pushed, ADMIN, changes=True, fleet=True, bytes_max=LARGE_BYTES)
 STORE_DETACH = Route("store-detach", "Make this controller's copy a store of its own.", Detaching, Detached, ADMIN, leader=False, fleet=True)

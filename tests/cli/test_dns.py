@@ -323,5 +323,7 @@ async def test_what_cannot_be_meant_is_said_in_a_sentence(providers: TwoProvider
             ["azure"],
             render.Format.JSON,
         )
-    with pytest.raises(UsageError, match="does not say prepare: true"):
-        prepare_checks(Place(state=providers.state, policies=providers.policies), "google")
+    with pytest.raises(UsageError, match="there is no zone 'azure'"):
+        await asyncio.to_thread(
+            prepare_checks, Place(state=providers.state, policies=providers.policies), "azure"
+        )

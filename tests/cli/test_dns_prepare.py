@@ -2,7 +2,9 @@
 
 import asyncio
 import io
+import json
 import sys
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -12,10 +14,15 @@ import yaml
 from failover.cli import exit_codes, run_plan
 from failover.cli.commands.zones import dns_prepare
 from failover.cli.exit_codes import Stop
-from failover.model.errors import TargetError
+from failover.controller.zone_preparation import prepare_zone
+from failover.model.errors import TargetError, UsageError
+from failover.policy import load_directory
 from tests.cli.test_dns import TwoProviders, providers
+from tests.dnszones.conftest import only_loopback
+from tests.dnszones.worlds import CloudDNSWorld, Route53World
+from tests.support.zone_folder import STEERED, ZoneFolder, alias, aws, folder_of, google
 
-__all__ = ["providers"]
+__all__ = ["aws", "folder_of", "google", "only_loopback", "providers"]
 
 ADDRESSES = ["198.51.100.11", "198.51.100.12", "198.51.100.21", "198.51.100.22", "203.0.113.31"]
 
@@ -36,7 +43,7 @@ class Person:
         monkeypatch.setattr(run_plan, "show_plan", lambda answer, output: None)
 
     def _controller(self, place: object, route: Any, request: dict[str, Any], **_: object) -> dict[str, Any]:
-        assert (request["kind"], request["domain"]) == ("adoption", "aws")
+        assert (request["kind"], request["domain"], request["applications"]) == ("adoption", "aws", ["shop"])
         self.verbs.append(route.name)
         return {"refusals": [], "empty": False, "hash": "h"}
 
@@ -123,3 +130,49 @@ async def test_no_check_is_created_while_they_cannot_be_listed(person: Person) -
     with pytest.raises(TargetError, match="ListHealthChecks"):
         await person.prepares(yes=True)
     assert person.providers.aws.checks == {}
+
+
+async def test_no_check_is_created_that_the_person_was_not_shown(person: Person) -> None:
+    with pytest.raises(UsageError, match=f"one for {ADDRESSES[1]} is missing as well"):
+        await prepare_zone(load_directory(person.providers.policies), "aws", ADDRESSES[:1])
+    assert person.providers.aws.checks == {}
+
+
+async def test_a_latency_name_gets_the_one_check_that_always_fails_and_keeps_its_records(
+    aws: Route53World, folder_of: Callable[..., ZoneFolder]
+) -> None:
+    aws.fake.put(alias("north", Region="eu-west-1"), alias("south", Region="us-east-1"))
+    folder, before = folder_of(aws.zone), aws.fake.rows()
+    folder.publish(STEERED | {"clusters": ["north-1", "south-1"]})
+    await folder.run("dns prepare public", exit_codes.USAGE)
+    assert "the one that always fails" in folder.told
+    assert aws.fake.checks == {}
+    made = json.loads(await folder.run("dns prepare public --yes -o json"))
+    (number,) = aws.fake.checks
+    assert made["checks"] == [{"for": "always-fails", "id": number, "created": True}]
+    assert f"health check {number} was created" in folder.told
+    await folder.run("dns prepare public")
+    assert "nothing to do in zone public: it is prepared" in folder.told
+    assert (aws.fake.rows(), list(aws.fake.checks), aws.fake.changes_made) == (before, [number], 0)
+    assert not folder.state.exists(), "no run was planned"
+
+
+async def test_weighted_members_need_no_check(
+    aws: Route53World, folder_of: Callable[..., ZoneFolder]
+) -> None:
+    aws.fake.put(alias("north", Weight=1), alias("south", Weight=1))
+    folder = folder_of(aws.zone)
+    folder.publish(STEERED)
+    await folder.run("dns prepare public")
+    assert (
+        "nothing to do in zone public: no steered name of the policy has latency or failover" in folder.told
+    )
+    assert aws.fake.checks == {}
+
+
+async def test_another_provider_needs_none(
+    google: CloudDNSWorld, folder_of: Callable[..., ZoneFolder]
+) -> None:
+    folder = folder_of(google.zone)
+    await folder.run("dns prepare public")
+    assert "nothing to do in zone public: it is at clouddns" in folder.told

@@ -28,20 +28,24 @@ from tests.support.shop import Shop
 
 VIEWER = {
     *("hello", "status", "standing", "journal", "plan", "survivability", "leave", "probe", "check-live"),
-    *("zone-status", "zone-verify", "policy-get", "policy-history"),
+    *("zone-status", "zone-verify", "zone-discover", "policy-get", "policy-history"),
 }
 LIMITED = VIEWER | {"start", "apply", "approve", "abort", "resume-run"}
 RESPONDER = LIMITED | {"pause", "resume", "ack", "cordon", "uncordon", "notify-test"}
 MAY = {
     "viewer": VIEWER,
     "responder": RESPONDER,
-    "lab-admin": RESPONDER | {"policy-check", "policy-push", "store-detach", "deployed"},
+    "lab-admin": RESPONDER
+    | {"policy-check", "policy-push", "store-detach", "deployed"}
+    | {"zone-checks", "zone-prepare", "zone-selftest"},
     "shop-responder": LIMITED,
     "shop-admin": LIMITED,
 }
 """Written out, so that a new route or a changed role needs a decision here."""
 FIELDS: dict[str, dict[str, Any]] = {
     "plan": {"kind": "drain", "domain": "region/north"},
+    **{name: {"zone": "lab-test"} for name in ("zone-discover", "zone-checks", "zone-selftest")},
+    "zone-prepare": {"zone": "lab-test", "create": []},
     "leave": {"cluster": "north-1"},
     "start": {"kind": "drain", "domain": "region/north", "hash": "of-no-plan"},
     "apply": {"plan": {}, "hash": ""},

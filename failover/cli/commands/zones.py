@@ -1,4 +1,4 @@
-"""The `dns` commands: `status`, `verify` and `history` only read; `plan`, `repair`, `adopt` and `prepare` change records by a run."""
+"""The `dns` commands: `repair`, `adopt` and `prepare` change records by a run, `selftest` its own; the others only read."""
 
 from typing import Annotated
 
@@ -20,7 +20,6 @@ from failover.cli.app import (
 from failover.cli.commands.move_factory import mover
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
-from failover.model.ids import ZoneName
 
 ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="As the policy names it.")]
 Zones = Annotated[list[str] | None, typer.Argument(metavar="[ZONE]...", help="All where none is named.")]
@@ -50,6 +49,33 @@ def dns_verify(
     from failover.cli.views.zones import show_verification
 
     raise Stop(show_verification(place_of(state, policies), list(zones or ()), output))
+
+
+@dns_app.command("discover")
+def dns_discover(
+    zone: ZoneArgument,
+    state: State = None,
+    policies: Policies = None,
+    output: Output = render.Format.TABLE,
+) -> None:
+    """List the names of a zone that lead to the fleet, each with its line for the policy or the reason against one. Changes nothing."""
+    from failover.cli.views.discovery import show_discovery
+
+    show_discovery(place_of(state, policies), zone, output)
+
+
+@dns_app.command("selftest")
+def dns_selftest(
+    zone: ZoneArgument,
+    yes: Yes = False,
+    state: State = None,
+    policies: Policies = None,
+    output: Output = render.Format.TABLE,
+) -> None:
+    """Try at a zone's provider what a failover relies on, on scratch names that it removes again. Exit with 3 unless all holds."""
+    from failover.cli.views.selftest import run_selftest
+
+    raise Stop(run_selftest(place_of(state, policies), zone, yes=yes, output=output))
 
 
 @dns_app.command("history")
@@ -111,17 +137,18 @@ def dns_prepare(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Make a Route 53 health check for each endpoint (`prepare: true`), and add it to the weighted records.
+    """Create the Route 53 health checks that a zone needs, after a confirmation.
 
-    From then on Route 53 itself leaves out an endpoint that fails its check, also while its API is down.
+    Steered latency and failover names need one check that always fails; their records stay as they are. With `prepare: true`,
+    each endpoint gets a check beside its weighted records, so that Route 53 leaves out a dead one also while its API is down.
     """
-    from failover.cli.policy_source import policy_of
     from failover.cli.prepare_checks import prepare_checks
     from failover.cli.run_plan import NOTHING_CHANGED, move
 
-    created = prepare_checks(place_of(state, policies), zone, yes=yes)
-    if not policy_of(place_of(state, policies)).policy.zone(ZoneName(zone)).prepare:
-        return
+    found = prepare_checks(place_of(state, policies), zone, yes=yes)
+    if not found["applications"]:
+        render.data(found, output)
+        raise Stop(exit_codes.DONE)
     render.print_message(
         "Next, the health checks are attached to the weighted records. Addresses and weights stay the same, "
         "so a plan shows these names as adopted unchanged."
@@ -132,13 +159,13 @@ def dns_prepare(
         domain=zone,
         reason=reason,
         overrides=[],
-        applications=[],
+        applications=found["applications"],
         yes=yes,
         dry_run=False,
         wait=wait,
         output=output,
         if_declined="the health checks were created, but no record was changed"
-        if created
+        if any(one["created"] for one in found["checks"])
         else NOTHING_CHANGED,
     )
     raise Stop(code)

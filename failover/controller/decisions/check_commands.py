@@ -1,4 +1,4 @@
-"""The commands that try something with the controller's own network and credentials, and change nothing in the fleet."""
+"""The commands that try something with the controller's own network and credentials, and change no cluster and no published name."""
 
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -9,6 +9,9 @@ from failover.controller.notifications.trial import send_trials
 from failover.controller.probe_round import probe_round
 from failover.controller.state.context import Context
 from failover.controller.zone_checks import Decided, zone_status, zone_verification
+from failover.controller.zone_discovery import discover
+from failover.controller.zone_preparation import prepare_zone
+from failover.controller.zone_selftest import selftest
 from failover.model.errors import UsageError
 from failover.status.document import Status
 
@@ -27,6 +30,10 @@ class CheckCommands:
             "check-live": self._check_live,
             "zone-status": self._zones,
             "zone-verify": self._zones,
+            "zone-discover": lambda request: discover(context.policy, request["zone"]),
+            "zone-checks": lambda request: prepare_zone(context.policy, request["zone"]),
+            "zone-prepare": lambda request: prepare_zone(context.policy, request["zone"], request["create"]),
+            "zone-selftest": lambda request: selftest(context.policy, request["zone"]),
         }
 
     async def _notify_test(self, request: Request) -> dict[str, Any]:

@@ -227,6 +227,9 @@ class CloudDNSFake(StandIn):
             await self._drop_connection(request)
         try:
             asked = json.loads(body)
+            for at, one in enumerate(asked.get("deletions", ())):
+                if self.faults.overlooks(one["type"]):
+                    asked["deletions"][at] = self.rrsets.get((one["name"], one["type"]), one)
             after = apply(asked, self.rrsets, apex=self.apex, quota=self.quota)
         except ValueError:
             return _error(400, "parseError", "Parse Error")

@@ -5,6 +5,7 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import count
 from pathlib import Path
@@ -15,6 +16,7 @@ from aiohttp import web
 from failover.lab.providers.alias_targets import LoadBalancer, plain_host
 from failover.lab.providers.route53_answers import Answers
 from failover.lab.providers.route53_checks import HealthCheck
+from failover.lab.providers.route53_lax import lax_batch, lax_members, parts_of
 from failover.lab.providers.route53_records import Batch, Invalid, RRSet, parse_batch, sort_key
 from failover.lab.providers.shared import Bucket, Key, ZoneServers
 from failover.lab.providers.signatures import signature_problem
@@ -175,7 +177,7 @@ class Route53Fake(StandIn):
 
     def _answers(self) -> Answers:
         return Answers(
-            self.rrsets.values(),
+            lax_members(self.rrsets.values()) if self.faults.lax_answers else self.rrsets.values(),
             self.checks,
             apex=self.apex,
             hosted_zone=self.hosted_zone,
@@ -270,12 +272,15 @@ class Route53Fake(StandIn):
             await self._drop_connection(request)
         batch = Batch(changes=())
         try:
-            batch = parse_batch(body)
+            batch = lax_batch(parse_batch(body), self.rrsets, self.faults)
             if not self._changed_records.take(now, batch.size):
                 return _error(400, "Throttling", "Rate exceeded")
             after = self._after(batch)
         except Invalid as error:
             self._report_refused_fence(error.code, batch)
+            for part in parts_of(batch) if self.faults.lax_batches else ():
+                with suppress(Invalid):
+                    self.rrsets = self._after(part)
             return _error(400, error.code, error.sentence)
         number = f"C{next(self._change_numbers):08d}"
         if self.faults.loses():

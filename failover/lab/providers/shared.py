@@ -37,6 +37,13 @@ class ProviderFaults:
     * `lose_changes`: so many changes are answered with an id, but never applied; the id is unknown afterwards.
     * `frozen`: accepted changes never reach the name servers.
     * `strand`: so many accepted changes reach the name servers only with a later change.
+
+    These break a rule on which the adapters rely, so that `dns selftest` has something to find:
+
+    * `lax_weights`: a deletion matches addresses whatever their weights and values are; moto overlooks the weights.
+    * `lax_fences`: a deletion matches a TXT record whatever its text is.
+    * `lax_batches` (Route 53): of a refused batch, the names that are not in conflict are changed all the same.
+    * `lax_answers` (Route 53): members of weight 0, and those whose health check fails, are answered like any other.
     """
 
     down: bool = False
@@ -55,6 +62,14 @@ class ProviderFaults:
     lose_changes: int = 0
     frozen: bool = False
     strand: int = 0
+    lax_weights: bool = False
+    lax_fences: bool = False
+    lax_batches: bool = False
+    lax_answers: bool = False
+
+    def overlooks(self, kind: str) -> bool:
+        """True if the deletion of a record of this type is not compared with it."""
+        return self.lax_fences if kind == "TXT" else self.lax_weights
 
     def strands(self) -> bool:
         """True if the fault `strand` applies to the present change, which then counts."""

@@ -1,0 +1,77 @@
+"""Shows what `dns discover` has found: a block for each name."""
+
+import math
+from functools import partial
+from typing import Any
+
+import yaml
+
+from failover.cli import render
+from failover.cli.directories import Place
+from failover.cli.zone_requests import ask_zone
+from failover.controller.zone_discovery import discover
+from failover.model import api
+from failover.model.text import some, without_name
+
+INDENT = "  "
+COLUMNS = ("CLUSTER", "MEMBER", "WEIGHT", "SHARE", "ROLE", "TARGET")
+
+
+def show_discovery(place: Place, zone: str, output: render.Format) -> None:
+    """Names of the fleet and of the policy in full, then briefly the routed names that lead to no cluster."""
+    found = ask_zone(place, api.ZONE_DISCOVER, api.OfZone(zone=zone), partial(discover, zone=zone))
+    if render.data(found, output):
+        return
+    wide = output is render.Format.WIDE
+    for note in found["notes"]:
+        render.paragraph(f"{zone}: {without_name(note, zone)}")
+    ours = [one for one in found["names"] if one["application"] or any(m["cluster"] for m in one["members"])]
+    if not ours and not found["notes"]:
+        render.paragraph(f"{zone}: no name leads to the endpoint of a cluster")
+    for row in ours:
+        owner = f"; in the policy of {row['application']}" if row["application"] else ""
+        render.line(f"\n{render.paint(row['name'], render.Colour.BOLD)}  {row['routing']}{owner}")
+        _show_members(row["members"], wide=wide)
+        _show_verdict(row)
+    for row in (one for one in found["names"] if one not in ours):
+        members = some(one["identifier"] for one in row["members"])
+        render.line(f"\n{row['name']}  {row['routing']}: {members}")
+        _show_verdict({**row, "terraform": None})
+    if others := [name.rstrip(".") for name in found["others"]]:
+        render.line()
+        render.paragraph(
+            f"Other names, which hold no cluster's endpoint: {some(others, len(others) if wide else 10)}. Where a global "
+            "load balancer or a delegated name server moves the clients, leave the name out of the policy."
+        )
+
+
+def _show_members(members: list[dict[str, Any]], *, wide: bool) -> None:
+    rows = [
+        (
+            one["cluster"] or "(none)",
+            "" if one["identifier"] == ",".join(one["targets"]) else one["identifier"],
+            "" if one["weight"] is None else f"{one['weight']:g}",
+            "" if one["share"] is None else f"{100 * one['share']:.3g} %",
+            one["role"],
+            one["targets"],
+        )
+        for one in members
+    ]
+    if filled := [at for at in range(len(COLUMNS)) if any(row[at] for row in rows)]:
+        cells = [[row[at] for at in filled] for row in rows]
+        render.table([COLUMNS[at] for at in filled], cells, indent=INDENT, wide=wide)
+
+
+def _show_verdict(row: dict[str, Any]) -> None:
+    """Lines to copy are never wrapped."""
+    if row["reason"]:
+        render.paragraph(render.Coloured(row["reason"], render.Colour.RED), indent=INDENT)
+    if row["policy"]:
+        line = yaml.safe_dump(row["policy"], default_flow_style=True, sort_keys=False, width=math.inf)
+        render.line(f"{INDENT}{'in its place' if row['reason'] else 'under `dns` of its Application'}:")
+        render.line(f"{INDENT * 2}- {line.strip()}")
+    if row["terraform"]:
+        render.line(f"{INDENT}if Terraform has it, in each {row['terraform']['resource']}:")
+        render.line(f"{INDENT * 2}{row['terraform']['line']}")
+    for step in row["next"]:
+        render.paragraph(f"next: {step}", indent=INDENT)
