@@ -96,7 +96,7 @@ def below_the_mark(
 ) -> Iterator[str]:
     """Yield everything that the seeds exercised too rarely, with its count."""
     yield from _missing("fault", drawn_faults(), faults, FAULTS_MARK)
-    yield from _missing("fault", faults_of("manifests"), faults, MARK)
+    yield from _missing("fault", (*faults_of("manifests"), *faults_of("members")), faults, MARK)
     yield from _missing("verdict", (kind.value for kind in VerdictKind), verdicts, MARK)
     codes = (code for code in RULES if code not in (*ENFORCED_EARLIER, *NOT_PLAYED, *RARE))
     yield from _missing("refusal", codes, refusals, MARK)

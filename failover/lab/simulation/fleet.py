@@ -63,6 +63,7 @@ class Shape:
     * `deploys`: the application `shop` has manifests, which people change and deploy.
     * `parts`: `shop` has several workloads that stay together, and a standby cluster that starts empty.
     * `notifies`: the policy has a pager, and a chat as its `otherwise`.
+    * `steered`: one application's name has its owner's routing records.
     """
 
     name: str
@@ -73,6 +74,7 @@ class Shape:
     deploys: bool = False
     parts: bool = False
     notifies: bool = False
+    steered: bool = False
 
     def with_limits(self, *, share: float, short: bool) -> "Shape":
         """The same fleet with other limits, which its name shows."""
@@ -90,6 +92,10 @@ class Shape:
     def with_notifiers(self) -> "Shape":
         """The same fleet with people who are told."""
         return replace(self, name=f"{self.name}-notified", notifies=True)
+
+    def with_steered_name(self) -> "Shape":
+        """The same fleet with a name that is steered."""
+        return replace(self, name=f"{self.name}-steered", steered=True)
 
 
 WHOLE = Shape(
@@ -111,11 +117,13 @@ PARTS_REMAINDER = 7
 """Of `DEPLOYS_EVERY`: these seeds have an application of several parts."""
 NOTIFIES_REMAINDER = 5
 """Of `DEPLOYS_EVERY`: these seeds have notifiers."""
+STEERED_SHARE = 0.25
+"""Of the seeds: those that have a steered name."""
 SHAPES = {
     shape.name: shape
     for size in (WHOLE, FEW_VANTAGES, SMALL)
     for share in (1.0, SMALL_SHARE)
-    for shape in (
+    for plain in (
         size.with_limits(share=share, short=False),
         size.with_limits(share=share, short=True),
         size.with_limits(share=share, short=False).with_manifests(),
@@ -124,6 +132,7 @@ SHAPES = {
         size.with_limits(share=share, short=False).with_notifiers(),
         size.with_limits(share=share, short=True).with_notifiers(),
     )
+    for shape in (plain, plain.with_steered_name())
 }
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
@@ -168,6 +177,11 @@ TIMING = Timing(
 
 def shape_of(seed: int) -> Shape:
     """Choose the fleet of a seed."""
+    steered = Random(f"owners/{seed}").random() < STEERED_SHARE  # noqa: S311 - reproducible, not secret
+    return _plain_shape(seed).with_steered_name() if steered else _plain_shape(seed)
+
+
+def _plain_shape(seed: int) -> Shape:
     size = Random(f"fleet/{seed}").choices((WHOLE, FEW_VANTAGES, SMALL), (1, 1, 1))[0]  # noqa: S311 - reproducible, not secret
     dice = Random(f"rules/{seed}")  # noqa: S311 - reproducible, not secret
     share = dice.choices((1.0, SMALL_SHARE), (0.7, 0.3))[0]

@@ -8,12 +8,11 @@ from collections.abc import Collection, Iterator, Sequence
 
 from failover.controller.state.context import Context
 from failover.execution.runs.external_changes import find_overwritten_scales
-from failover.lab.twins.zone import Version
 from failover.model.ids import ClusterName, RegionName
 from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 
-from .fleet import MAIN_WORKLOADS, TTL_S, ZONE
+from .fleet import MAIN_WORKLOADS, ZONE
 from .oracles.base import Violation
 from .world import SimulatedWorld
 
@@ -59,12 +58,12 @@ def _wrong_addresses(
     world: SimulatedWorld, name: str, application: str, lost: Sequence[ClusterName]
 ) -> Iterator[str]:
     """A DNS name contains lost clusters, or none that serves, although some cluster could serve its clients."""
-    dead = sorted(value for value in _addresses_of(world, name) if world.cluster_at(value) in lost)
+    answers = _visible_answers(world, name, application)
+    dead = sorted({value for values in answers for value in values if world.cluster_at(value) in lost})
     if dead and len(lost) < len(world.clusters):
         yield f"{name} still contains {dead}, which are down, and status gives no reason"
     serving = {cluster for cluster in world.clusters if _serves(world, cluster, application)}
-    for version in _visible_versions(world) if serving else ():
-        values = version.record_sets[name, "A"].values
+    for values in answers if serving else ():
         if not serving.intersection(map(world.cluster_at, values)):
             yield f"{name} leads to {', '.join(values)}, none of which serves, and status gives no reason"
 
@@ -91,16 +90,12 @@ def _overwritten_replicas(context: Context, ref: WorkloadRef) -> int:
     return sum(max(0, item.set_to - item.wanted) for item in overwritten if item.workload == ref)
 
 
-def _addresses_of(world: SimulatedWorld, name: str) -> set[str]:
-    """Every address that a client may get for this name now."""
-    return {value for version in _visible_versions(world) for value in version.record_sets[name, "A"].values}
-
-
-def _visible_versions(world: SimulatedWorld) -> list[Version]:
-    """Every zone version that a client may see now: at any server that answers, or in a resolver's cache for the TTL."""
+def _visible_answers(world: SimulatedWorld, name: str, application: str) -> list[tuple[str, ...]]:
+    """The addresses of each version of a name that a client may see now: at any server that answers, or in a resolver's cache for the TTL."""
     zone = world.zones[ZONE]
     versions = [zone.seen_by(server) for server in zone.servers if not server.stopped]
-    return versions + zone.versions_since(world.mono - TTL_S)
+    versions += zone.versions_since(world.mono - world.ttl_s(application))
+    return [zone.answers(version)[name, "A"].values for version in versions]
 
 
 def _serves(world: SimulatedWorld, cluster: str, application: str) -> bool:

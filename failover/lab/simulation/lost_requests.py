@@ -39,12 +39,13 @@ class Second:
 class Resolvers:
     """What clients' resolvers hold for one application: each answer for its TTL, fetched at any moment of it."""
 
-    def __init__(self) -> None:
-        self._answers: deque[Shares] = deque(maxlen=TTL_S)
+    def __init__(self, ttl_s: int = TTL_S) -> None:
+        self._ttl_s = ttl_s
+        self._answers: deque[Shares] = deque(maxlen=ttl_s)
 
     def ask(self, answer: Shares) -> Shares:
         """Add the answer that name servers give now. Returns where clients go."""
-        self._answers.extend([answer] * (1 if self._answers else TTL_S))
+        self._answers.extend([answer] * (1 if self._answers else self._ttl_s))
         if all(held is answer or held == answer for held in self._answers):
             return answer
         found: dict[ClusterName | None, float] = {}
@@ -55,18 +56,17 @@ class Resolvers:
 
 
 def answered_shares(world: TrueState, application: str) -> Shares:
-    """Where the name servers send an application's clients now: the mean of the servers that answer."""
+    """Where the name servers send an application's clients now: the mean of the servers that answer.
+
+    The provider's own health checks count: they take clients from a dead member of a steered name.
+    """
     zone = world.zones[ZONE]
-    answering = [
-        server
-        for server in zone.servers
-        if not (server.stopped or server.faults.silent or server.faults.servfail)
-    ]
+    answering = [server for server in zone.servers if server.answers]
     if not answering:
         return UNRESOLVED
     found: dict[ClusterName | None, float] = {}
     for server in answering:
-        record_set = zone.seen_by(server).record_sets.get((f"{application}.{APEX}", "A"))
+        record_set = zone.answers(zone.seen_by(server), zone.is_healthy).get((f"{application}.{APEX}", "A"))
         if record_set is None or not record_set.values:
             found[None] = found.get(None, 0.0) + 1 / len(answering)
             continue
@@ -101,7 +101,7 @@ class LostRequests:
     def __init__(self, world: TrueState, application: str) -> None:
         self._world, self._application = world, application
         self._workload = MAIN_WORKLOADS[application]
-        self._resolvers = Resolvers()
+        self._resolvers = Resolvers(world.ttl_s(application))
         self._demand = sum(cluster.workloads[self._workload].wanted for cluster in world.clusters.values())
 
     def measure(self) -> float:

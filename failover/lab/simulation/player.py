@@ -13,26 +13,25 @@ from failover.lab.simulation.settling import follow_status
 from failover.lab.virtual import run_virtual
 from failover.model.ids import StepId
 from failover.model.journal import RunOpened, RunWidened, StepDone
-from failover.model.verdict import VerdictKind
 
 from . import trace
 from .exit_codes import CommandFollower
 from .fault_layers import Undo
 from .faults import FAULTS, Fault
 from .faults.registry import NoEffect, drawn_faults, faults_of
-from .fleet import DEPLOYS_EVERY, TTL_S, Shape, shape_of
+from .fleet import DEPLOYS_EVERY, Shape, shape_of
 from .liveness import check_liveness
 from .oracles import ORACLES, Violation
 from .oracles.base import Oracle, OracleDispatcher, Runs
 from .oracles.pages import wait_for_receivers
 from .simulated_operators import (
-    answer_waiting_runs,
     deploy_first_version,
     fail_back_regions,
     maybe_rebalance,
     rebalance_after_manual_scaling,
     stop_spare_controllers,
 )
+from .waiting import QUIET_PHASE_S, wait_until_healthy, wait_until_settled
 from .world import SimulatedWorld
 
 LEAST_S = 300.0
@@ -41,10 +40,6 @@ ROUNDING_S = 0.001
 """Larger than the rounding errors of added virtual seconds."""
 FAULT_PHASE_S = 170.0
 """Duration of the faults. Then all of them end, except lasting ones."""
-QUIET_PHASE_S = 45.0
-"""After the last fault, the controller has this long to recover."""
-WAKE_UP_S = 100.0
-"""A controller that was frozen needs this long to warm up, confirm an outage and act."""
 EARLY_FAILBACK_S = 60.0
 """How long operators ask for failback before regions are stable."""
 FAILBACK_S = 45.0
@@ -52,13 +47,12 @@ FAILBACK_S = 45.0
 LOSSES = ("region-killed", "region-silent", "cluster-killed", "cluster-silent", "datacenter-killed", "region-isolated",
     "data-plane-refused", "data-plane-500", "drain-of-the-writer")  # fmt: skip
 """Every seed has one of these losses besides its own faults, since loss, recovery and failback matter most."""
-REST_MAX_S = 700.0
-"""How long open runs may take to finish. Longer than a step waits for its replicas."""
 PHASE_MAX_S = 7200.0
 """A phase that lasts longer never ends: something waits for ever."""
 KINDS_MAX = 8
 FAULTS_MAX = 14
 MANIFEST_FAULTS_MAX = 4
+EDITS_MAX = 3
 ROTATION_COUNT = 5
 LASTING_LOSS_SHARE = 0.35
 ACKS_SHARE = 0.7
@@ -132,6 +126,8 @@ def schedule_of(
         found += _schedule_for_manifests(seed, phase, fault_phase_s)
     if not only:
         found += _schedule_for_edits(seed, phase, fault_phase_s)
+    if shape_of(seed).steered and not only:
+        found += _schedule_for_members(seed, phase, fault_phase_s)
     return tuple(sorted((replace(item, dice=f"{seed}/{phase}") for item in found), key=lambda item: item.at))
 
 
@@ -163,7 +159,22 @@ def _schedule_for_edits(seed: int, phase: int, fault_phase_s: float) -> list[Sch
             at=dice.uniform(25.0, 25.0 + fault_phase_s * 0.85),
             seconds=dice.uniform(3.0, FAULTS[name].longest_s),
         )
-        for number in range(dice.choice((0, 0, 0, 1, 2, 3)))
+        for number in range(dice.choice((0, 0, 0, 1, 2, EDITS_MAX)))
+    ]
+
+
+def _schedule_for_members(seed: int, phase: int, fault_phase_s: float) -> list[ScheduledFault]:
+    """Draw what the owner and the provider of a steered name do, by random numbers of its own."""
+    dice = random.Random(f"members/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
+    names = faults_of("members")
+    return [
+        ScheduledFault(
+            number=FAULTS_MAX + MANIFEST_FAULTS_MAX + EDITS_MAX + 1 + number,
+            fault=(name := dice.choice(names)),
+            at=dice.uniform(25.0, 25.0 + fault_phase_s * dice.choice((0.2, 0.85))),
+            seconds=dice.uniform(3.0, FAULTS[name].longest_s),
+        )
+        for number in range(dice.randint(0, 4))
     ]
 
 
@@ -332,30 +343,6 @@ async def _play_phase(
     return lasting
 
 
-async def wait_until_healthy(world: SimulatedWorld) -> None:
-    """Wait until the first controller is active, sees every cluster healthy and has read every inventory."""
-    for _ in range(400):
-        await world.clock.sleep(0.1)
-        process = world.acting
-        controller = process.controller if process is not None else None
-        if controller is None or controller.context.judgement.warm_up is not None:
-            continue
-        healthy = all(
-            one.kind is VerdictKind.HEALTHY
-            for one in controller.context.judgement.verdicts
-            if world.serves(
-                one.subject.cluster, one.subject.application or ""
-            )  # an empty standby cluster does not
-        )
-        if (
-            healthy
-            and controller.acting
-            and len(controller.context.observed.inventories) == len(world.clusters)
-        ):
-            return
-    raise RuntimeError("the fleet did not become healthy")
-
-
 async def _play_faults(
     world: SimulatedWorld,
     result: Result,
@@ -432,20 +419,6 @@ async def _end_operator_restrictions(world: SimulatedWorld, *, acks: bool) -> No
         await world.clock.sleep(1.0)
     if acks:
         await world.command("ack")
-
-
-async def wait_until_settled(world: SimulatedWorld, quiet_s: float = QUIET_PHASE_S) -> None:
-    """Wait until open runs have ended, resolver caches have expired, and a controller that was frozen has caught up."""
-    began = world.mono
-    await world.clock.sleep(quiet_s)
-    await answer_waiting_runs(world)
-    while world.mono - began < REST_MAX_S:
-        process = world.acting
-        controller = process.controller if process is not None else None
-        settled = world.mono - world.thawed_at >= WAKE_UP_S and world.mono - world.zones_changed_at >= TTL_S
-        if settled and controller is not None and controller.acting and not controller.context.open_runs():
-            return
-        await world.clock.sleep(1.0)
 
 
 class CoverageCounts:

@@ -25,8 +25,8 @@ from .liveness import check_liveness
 from .lost_requests import LostRequests, Second
 from .oracles import ORACLES, Violation
 from .oracles.base import OracleDispatcher, Runs
-from .player import wait_until_healthy, wait_until_settled
 from .scenario_file import KINDS, Expect, Moment, Script, Settings
+from .waiting import wait_until_healthy, wait_until_settled
 from .world import SimulatedWorld
 
 

@@ -4,6 +4,7 @@ from itertools import pairwise
 from typing import Any
 
 from failover.lab.simulation.oracles.intended import unsettled
+from failover.lab.simulation.oracles.members import not_the_owners
 from failover.lab.simulation.simulated_operators import TRY_EVERY_S, end_of_run
 from failover.lab.simulation.world import SimulatedWorld
 from failover.status.conditions import conditions_of
@@ -21,7 +22,7 @@ async def follow_status(world: SimulatedWorld) -> list[str]:
     since = world.mono
     while len(typed) < COMMANDS_MAX and world.mono - since < PATIENCE_S:
         offered, busy = _offered(world)
-        if not offered and not busy and not any(unsettled(world)):
+        if not offered and not busy and not any(unsettled(world)) and not any(not_the_owners(world)):
             break
         for command, request in sorted(offered, key=lambda one: typed.count(one[0])):  # untried ones first
             answer = await world.command(**request)

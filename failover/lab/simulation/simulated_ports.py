@@ -9,7 +9,7 @@ from failover.lab.twins.cluster import TwinCluster
 from failover.lab.twins.objects import address_of
 from failover.lab.twins.store import TwinStore
 from failover.lab.twins.workloads import TwinWorkload
-from failover.lab.twins.zone import TwinZone
+from failover.lab.twins.zone import TwinNameServer, TwinZone
 from failover.model.errors import LocalFault, OutcomeUnknown, TargetError, Unavailable
 from failover.model.ids import ApplicationName, Epoch
 from failover.model.inventory import ClusterInventory, WorkloadState
@@ -267,10 +267,15 @@ class SimZonePort(TwinZone):
     def __init__(self, world: TrueState, target: SimZone, process: ControllerProcess) -> None:
         super().__init__(target)
         self._sim, self._target, self._process = world, target, process
+        self._generation = ""
 
     async def read(
         self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
     ) -> ZoneState:
+        controller = self._process.controller
+        if controller is not None and controller.policy.generation != self._generation:
+            self._generation = controller.policy.generation
+            self.follow(controller.policy)
         state = await super().read(names, applications)
         self._sim.note(trace.TargetRead(at=self._sim.mono, holder=self._process.holder, target=self.name))
         await self._process.wait_while_frozen()
@@ -296,6 +301,9 @@ class SimZonePort(TwinZone):
         self._sim.note(trace.TargetRead(at=self._sim.mono, holder=self._process.holder, target=self.name))
         await self._process.wait_while_frozen()
         return answers
+
+    def _answering(self) -> list[TwinNameServer]:
+        return [] if self._process.cut_off else super()._answering()
 
     async def _reach(self, *, sent_changes: bool) -> None:
         if self._process.cut_off:

@@ -1,18 +1,22 @@
 """Simulated clusters and zones: the in-memory twins, with the history that oracles need."""
 
 from collections import defaultdict, deque
+from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Protocol
 
+from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.lab.twins.cluster import ClusterWorld
 from failover.lab.twins.objects import Key
-from failover.lab.twins.zone import ZoneWorld
+from failover.lab.twins.routed_name import Health, all_healthy
+from failover.lab.twins.zone import RecordKey, Version, ZoneWorld
 from failover.model.ids import Epoch, IntentId
 from failover.model.inventory import WorkloadState
 from failover.model.objects import ObjectRef
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
-from failover.model.records import ZoneChange
+from failover.model.records import RecordChange, RecordSet, RecordType, ZoneChange
 from failover.model.zones import Zone
 
 from . import trace
@@ -20,6 +24,7 @@ from .controller_processes import ControllerProcess
 from .fault_layers import Layers
 from .fleet import WEB
 from .manifest_folder import NAMESPACE, PLURALS, SERVER
+from .steered_name import SteeredName
 
 
 class Recorder(Protocol):
@@ -30,6 +35,11 @@ class Recorder(Protocol):
 
     @property
     def mono(self) -> float: ...
+
+    @property
+    def steered(self) -> SteeredName | None: ...
+
+    def serves(self, cluster: str, application: str = "") -> bool: ...
 
     def note(self, event: trace.Event) -> None: ...
 
@@ -119,21 +129,40 @@ class SimCluster(ClusterWorld):
 
 class SimZone(ZoneWorld):
     """One zone's true state. `in_flight`: permit and sender of each change that is being applied, by the change's
-    `id()`.
+    `id()`. `failing_checks`: the set identifiers of members that the provider finds unhealthy although they may serve.
     """
 
     def __init__(self, world: Recorder, zone: Zone) -> None:
         super().__init__(zone, world.clock)
         self._sim = world
         self.in_flight: dict[int, tuple[Permit, ControllerProcess]] = {}
+        self.failing_checks = Layers()
         self._writer = ""
+
+    def is_healthy(self, record: RoutingRecord) -> bool:
+        """The provider's checks follow the true state of the clusters."""
+        steered = self._sim.steered
+        assert steered is not None
+        cluster = steered.cluster_of(record)
+        serves = cluster is None or self._sim.serves(cluster, steered.application)
+        return serves and not self.failing_checks.has(record.identifier)
+
+    def answers(self, version: Version, healthy: Health = all_healthy) -> Mapping[RecordKey, RecordSet]:
+        """The record sets of a version, with a steered name as the addresses that clients get.
+
+        By default the owner's health checks pass: they must not hide a member that the controller has left on.
+        """
+        steered = self._sim.steered
+        if steered is None or steered.name not in version.routed:
+            return version.record_sets
+        found = steered.answers(version.routed[steered.name], healthy)
+        return {**version.record_sets, found.key: found}
 
     def apply(self, change: ZoneChange) -> str:
         permit, process = self.in_flight.get(id(change), (None, None))
         holder = process.holder if process else ""
-        seen = tuple(
-            self.current.record_sets.get((item.after.name, item.after.record_type)) for item in change.changes
-        )
+        before = self.answers(self.current)
+        seen = tuple(self.as_planned(self.current, item.after) for item in change.changes)
         self._writer = holder or "?"
         try:
             different = super().apply(change)
@@ -153,6 +182,7 @@ class SimZone(ZoneWorld):
                     seen=seen,
                     after=tuple(item.after for item in change.changes),
                     change=change,
+                    answers=tuple(self._answers_of(item, before) for item in change.changes),
                     leased_until=self._sim.leased_until(process, permit.epoch)
                     if permit and process
                     else float("-inf"),
@@ -161,9 +191,30 @@ class SimZone(ZoneWorld):
             )
         return different
 
+    def as_planned(self, version: Version, like: RecordSet) -> RecordSet | None:
+        """A record set of a version in the terms of plans. A steered one has the raw weight of each cluster's member."""
+        steered = self._sim.steered
+        if steered is None or not like.steered:
+            return version.record_sets.get(like.key)
+        raw = steered.switches(version.routed[like.name])
+        return replace(like, weights=tuple(raw.get(one, like.weight_of(one)) for one in like.values))
+
+    def _answers_of(self, item: RecordChange, before: Mapping[RecordKey, RecordSet]) -> RecordChange:
+        key = (item.after.name, RecordType.A.value)
+        return (
+            RecordChange(before=before[key], after=self.answers(self.current)[key])
+            if item.after.steered
+            else item
+        )
+
     def _publish(self, **content: Any) -> None:
         super()._publish(**content)
-        sets = tuple(self.current.record_sets.values())
         self._sim.note(
-            trace.Published(at=self._sim.mono, zone=str(self.zone.name), record_sets=sets, by=self._writer)
+            trace.Published(
+                at=self._sim.mono,
+                zone=str(self.zone.name),
+                record_sets=tuple(self.answers(self.current).values()),
+                routed=self.current.routed,
+                by=self._writer,
+            )
         )

@@ -1,14 +1,16 @@
 """Events of a simulation, which oracles receive in order. `at` is monotonic time in seconds."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from msgspec import Struct
 
+from failover.lab.twins.routed_name import RoutedName
 from failover.model.journal import JournalEntry
 from failover.model.observation import Observation, Outcome
 from failover.model.plan import Plan
-from failover.model.records import RecordSet, ZoneChange
+from failover.model.records import RecordChange, RecordSet, ZoneChange
 
 from .manifest_folder import ManifestFolder
 
@@ -55,6 +57,7 @@ class Applied(Event):
     * `seen`, `after` of kind `object`: the whole object, None where there was none. `workload`: its path.
     * `leased_until`: end of the sender's lease for this epoch, less the safety margin.
     * `durable`: whether the change's intent was on disk.
+    * `answers`: for each record set of a zone's `change`, the addresses that clients got before and get now.
     * `deleted`: all objects that a deletion took: also those in a namespace, and those that lost their last owner.
     """
 
@@ -67,6 +70,7 @@ class Applied(Event):
     after: object = None
     workload: str = ""
     change: ZoneChange | None = None
+    answers: tuple[RecordChange, ...] = ()
     leased_until: float = float("inf")
     durable: bool = True
     deleted: tuple[dict[str, Any], ...] = ()
@@ -123,10 +127,14 @@ class FaultSwitched(Event):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Published(Event):
-    """A zone has new content. `by`: the controller that changed it, "" for anyone else."""
+    """A zone has new content. `by`: the controller that changed it, "" for anyone else.
+
+    `record_sets` has a steered name as the addresses that clients get, and `routed` has its raw records.
+    """
 
     zone: str
     record_sets: tuple[RecordSet, ...]
+    routed: Mapping[str, RoutedName] = field(default_factory=dict)
     by: str = ""
 
 

@@ -37,6 +37,7 @@ from .fleet import (
 from .manifest_folder import ManifestFolder
 from .simulated_receivers import failing_receivers
 from .simulated_targets import SimCluster, SimZone
+from .steered_name import draw_steered_name
 from .vantages import VantageState
 
 LATENCY_S = 0.02
@@ -50,6 +51,10 @@ class TrueState:
         self.random = random.Random(seed)  # noqa: S311 - reproducible, not secret
         self.clock = VirtualClock()
         self.policy: Policy = build_policy(self.random, shape)
+        self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
+        """The name that has its owner's routing records; None in a fleet without one."""
+        if self.steered is not None:
+            self.policy = self.steered.steered_in(self.policy)
         self.policies = 0
         self.full_policy = self.policy
         """The policy with all clusters. `policy` lacks those in `left_out`."""
@@ -140,11 +145,21 @@ class TrueState:
                 RecordSet(name=item.name, record_type=RecordType.A, ttl=TTL_S, values=addresses[app.name])
                 for app in self.policy.applications
                 for item in app.dns
+                if not item.steered
             ),
             RecordSet(name="mail.example.test.", record_type=RecordType.A, ttl=300, values=("203.0.113.9",)),
         )
+        if self.steered is not None:
+            self.zones[ZONE].set_routing(self.steered.name, self.steered.records)
 
     def _begins_in(self, cluster: str, ref: WorkloadRef) -> bool:
+        steered = self.steered
+        if (
+            steered is not None
+            and ref == MAIN_WORKLOADS[steered.application]
+            and cluster not in steered.members
+        ):
+            return False
         return cluster != STANDBY or ref not in self.parts
 
     def demand(self, ref: WorkloadRef) -> int:
@@ -152,6 +167,25 @@ class TrueState:
         return REPLICAS * sum(
             self._begins_in(name, ref) and (name, ref) not in self.deleted for name in self.clusters
         )
+
+    def standbys(self, application: str) -> set[ClusterName]:
+        """The clusters to which the owner of the application's name gives no clients."""
+        steered = self.steered
+        return steered.standbys if steered is not None and steered.application == application else set()
+
+    def idle_standbys(self, application: str) -> set[ClusterName]:
+        """The standbys whose replicas count in `demand`."""
+        ref = MAIN_WORKLOADS[application]
+        return {
+            name
+            for name in self.standbys(application)
+            if self._begins_in(name, ref) and (name, ref) not in self.deleted
+        }
+
+    def ttl_s(self, application: str) -> int:
+        """How long resolvers hold an answer for the application's name."""
+        steered = self.steered
+        return steered.ttl_s if steered is not None and steered.application == application else TTL_S
 
     # -- events and state ----------------------------------------------------------------------------------------------
 
@@ -185,8 +219,9 @@ class TrueState:
     def region_of(self, cluster: str) -> RegionName:
         return self._region[ClusterName(cluster)]
 
-    def cluster_at(self, address: str) -> ClusterName | None:
-        return self._cluster_by_address.get(address)
+    def cluster_at(self, value: str) -> ClusterName | None:
+        """The cluster of an address, or of a member in a plan for a steered name."""
+        return ClusterName(value) if value in self.clusters else self._cluster_by_address.get(value)
 
     def is_dead(self, cluster: str) -> bool:
         """True if the cluster's machines are down: endpoint, API server and pods."""
@@ -196,6 +231,11 @@ class TrueState:
         """True if the cluster serves clients; with `application`, whether it serves that application's clients."""
         found = self._outcome(cluster, application, Signal.DATA_PLANE)
         return found is Outcome.OK
+
+    def wanted(self, cluster: str, ref: WorkloadRef) -> int:
+        """The replicas that a workload asks for in a cluster; 0 if it is not there."""
+        workload = self.clusters[ClusterName(cluster)].workloads.get(ref)
+        return workload.wanted if workload is not None else 0
 
     def ready(self, cluster: str, ref: Any) -> int:
         """Ready replicas of a workload in a cluster; 0 if the cluster is down."""

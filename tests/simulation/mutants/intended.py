@@ -13,4 +13,4 @@ def knows_only_its_runs() -> list[Patch]:
 
 
 def overlooks_names() -> list[Patch]:
-    return [(differences, "_of_name", lambda *_: ())]
+    return [(differences, "of_name", lambda *_: ())]

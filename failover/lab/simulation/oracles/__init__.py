@@ -11,6 +11,7 @@ from .execution import EXECUTION
 from .freeze_and_warm_up import FREEZE_AND_WARM_UP
 from .intended import INTENDED
 from .intermittent import INTERMITTENT
+from .members import MEMBERS
 from .objects import OBJECTS
 from .pages import PagesArrive
 from .people import PEOPLE
@@ -28,6 +29,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     *PLANNED,
     *PREPARATION,
     *DNS,
+    *MEMBERS,
     *EXECUTION,
     *PEOPLE,
     *OBJECTS,

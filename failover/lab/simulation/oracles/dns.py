@@ -1,9 +1,8 @@
 """Oracles of I13 to I15: they check every version of every zone."""
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.fleet import TTL_S
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.zone import TwinNameServer
+from failover.lab.twins.routed_name import OFF_CHECK
 from failover.model.journal import StepDone
 from failover.model.plan import RunKind
 from failover.model.records import RecordSet, RecordType
@@ -25,11 +24,14 @@ class NeverEmpty(Oracle):
             found = {item.name: item for item in event.record_sets}
             for name in OWN_NAMES:
                 self.must(name in found and bool(found[name].values), event.at, f"{name} is empty")
+            for held in event.routed.values():
+                on = any(one.weight and one.check != OFF_CHECK for one in held.records)
+                self.must(on or not event.by, event.at, f"every member of {held.name} is off")
         if isinstance(event, trace.Applied) and event.kind == "records" and event.change is not None:
             run = self.runs.of_intent(event.intent)
             if run is None or not run.unplanned:
                 return
-            for item in event.change.changes:
+            for item in event.answers:
                 self._check_removals(event, item.before, item.after, event.change.application)
 
     def _check_removals(
@@ -87,13 +89,13 @@ class NoStalePlan(Oracle):
 
     def see(self, event: trace.Event) -> None:
         for zone in self.world.zones.values():
-            if any(not _is_silent(server) for server in zone.servers):
+            if any(server.answers for server in zone.servers):
                 self.answered_at[zone.zone.name] = event.at
         if isinstance(event, trace.Applied):
             if event.kind == "records":
                 assert isinstance(event.expected, tuple)
                 assert isinstance(event.seen, tuple)
-                same = [_values(one) for one in event.expected] == [_values(one) for one in event.seen]
+                same = list(map(_content, event.expected)) == list(map(_content, event.seen))
                 self.must(same, event.at, f"{event.intent} expected {event.expected}, there was {event.seen}")
             elif event.kind == "scale":
                 self._check_ttl_wait(event)
@@ -113,17 +115,15 @@ class NoStalePlan(Oracle):
             event.at,
             f"{done.step} is done, and no server of {step.zone} has answered for {silent_s:.1f} s",
         )
-        wanted = {change.after.name: tuple(sorted(change.after.values)) for change in step.changes}
-        now = {name: _values(zone.current.record_sets.get((name, RecordType.A))) for name in wanted}
-        if now != wanted:
+        wanted = [change.after for change in step.changes]
+        if any(_content(zone.as_planned(zone.current, one)) != _content(one) for one in wanted):
             return  # the zone has changed since the step was verified
-        for server in zone.servers:
-            if _is_silent(server):
-                continue
-            seen = zone.seen_by(server).record_sets
-            for name, values in wanted.items():
-                served = _values(seen.get((name, RecordType.A)))
-                self.must(served == values, event.at, f"{done.step} is done, {server.name} serves {served}")
+        for server in (one for one in zone.servers if one.answers):
+            for item in wanted:
+                served = _content(zone.as_planned(zone.seen_by(server), item))
+                self.must(
+                    served == _content(item), event.at, f"{done.step} is done, {server.name} serves {served}"
+                )
 
     def _check_ttl_wait(self, event: trace.Applied) -> None:
         """Check that a drain removes replicas of its source only after the old TTL has passed since the DNS change was
@@ -137,18 +137,17 @@ class NoStalePlan(Oracle):
         if (run.id, step.application) in self.verified_at:
             waited = event.at - self.verified_at[run.id, step.application]
             self.must(
-                waited >= TTL_S,
+                waited >= self.world.ttl_s(step.application),
                 event.at,
                 f"{run.id} scales down {event.target} {waited:.1f} s after its DNS change, before the TTL",
             )
 
 
-def _is_silent(server: TwinNameServer) -> bool:
-    return bool(server.stopped or server.faults.silent or server.faults.servfail)
-
-
-def _values(item: RecordSet | None) -> tuple[str, ...]:
-    return tuple(sorted(item.values)) if item is not None else ()
+def _content(item: RecordSet | None) -> tuple[object, ...]:
+    """Its values, with their weights if it has any."""
+    if item is None:
+        return ()
+    return tuple(zip(item.values, item.weights, strict=True)) if item.weights else tuple(sorted(item.values))
 
 
 DNS = (NeverEmpty, OnlyOwnNames, NoStalePlan)

@@ -308,7 +308,7 @@ class NeverRemoveWhatIsBack(MayLookDead):
             return
         change = entry.intent.change.change
         for item in change.changes:
-            for value in set(item.before.values if item.before else ()) - set(item.after.values):
+            for value in set(item.before.answered if item.before else ()) - set(item.after.answered):
                 cluster = self.world.cluster_at(value)
                 if cluster is not None:
                     self._check_removal(

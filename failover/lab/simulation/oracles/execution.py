@@ -222,7 +222,7 @@ class UnfinishedIsNotFinished(Oracle):
         zone = next(one for one in self.world.zones.values() if one.zone.name == step.zone)
         lately = zone.versions_since(event.at - DECISION_DELAY_S)
         for change in step.changes:
-            history = any(change.after.same_data(item.record_sets.get(change.after.key)) for item in lately)
+            history = any(change.after.same_data(zone.as_planned(item, change.after)) for item in lately)
             self.must(
                 history, event.at, f"{step.id} is done, and {change.after.name} was not {change.after.values}"
             )

@@ -21,7 +21,8 @@ OTHERS = ("argocd", "kubectl")
 
 def published(world: SimulatedWorld, application: Application) -> set[ClusterName]:
     """The clusters to which the application's name sends clients."""
-    held = world.zones[ZONE].current.record_sets.get((application.dns[0].name, "A"))
+    zone = world.zones[ZONE]
+    held = zone.answers(zone.current).get((application.dns[0].name, "A"))
     return {name for value in (held.values if held else ()) if (name := world.cluster_at(value)) is not None}
 
 
@@ -101,27 +102,24 @@ def unsettled(world: SimulatedWorld) -> Iterator[str]:
     """How the true world differs from a fresh installation of its policy."""
     for application in world.policy.applications:
         ref, listed = MAIN_WORKLOADS[application.name], set(application.dns[0].clusters)
-        running = {name for name in world.clusters if _wanted(world, name, ref)}
+        running = {name for name in world.clusters if world.wanted(name, ref)}
         if not _set_by_others(world, ref):
-            total = sum(_wanted(world, name, ref) for name in world.clusters)
+            total = sum(world.wanted(name, ref) for name in world.clusters)
             if total != world.demand(ref):
                 yield f"{application.name} has {total} replicas, not {world.demand(ref)}"
         whole = {
             name
             for name in running & listed
-            if ref not in world.parts or all(_wanted(world, name, one) for one in world.parts)
+            if ref not in world.parts or all(world.wanted(name, one) for one in world.parts)
         }
         found = published(world, application)
+        if application.dns[0].steered:  # members that the policy does not list are their owner's
+            whole, found = whole - world.standbys(application.name), found & listed
         if whole and found != whole:
             yield f"the name of {application.name} holds {sorted(found)}, not {sorted(whole)}"
     for one in (SETTINGS, TOKEN, SERVER) if world.folder is not None else ():
         if len(versions := {_version(world, name, one) for name in world.clusters} - {""}) > 1:
             yield f"the clusters have {len(versions)} versions of {one}"
-
-
-def _wanted(world: SimulatedWorld, cluster: ClusterName, ref: WorkloadRef) -> int:
-    workload = world.clusters[cluster].workloads.get(ref)
-    return workload.wanted if workload is not None else 0
 
 
 def _set_by_others(world: SimulatedWorld, ref: WorkloadRef) -> bool:

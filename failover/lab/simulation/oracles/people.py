@@ -3,9 +3,10 @@
 from dataclasses import replace
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.fleet import MAIN_WORKLOADS, STANDBY, TTL_S
+from failover.lab.simulation.fleet import MAIN_WORKLOADS, STANDBY, ZONE
 from failover.lab.simulation.manifest_folder import SHOP
 from failover.lab.simulation.world import ANSWER_S, SimulatedWorld
+from failover.lab.twins.routed_name import RoutedName
 from failover.model.journal import (
     IntentRecorded,
     PersonSaid,
@@ -17,6 +18,7 @@ from failover.model.journal import (
 )
 from failover.model.plan import RunKind
 from failover.model.policy import Policy
+from failover.model.records import RecordSet
 from failover.model.steps import ScaleStep
 
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
@@ -227,18 +229,38 @@ class HomeInStages(Oracle):
             return
         if run is None or run.plan.run_kind is not RunKind.FAILBACK:
             return
-        for item in event.change.changes:
-            before = set(item.before.values if item.before else ())
+        assert isinstance(event.seen, tuple)
+        for item, seen in zip(event.answers, event.seen, strict=True):
+            name, before = item.after.name, set(item.before.values if item.before else ())
             home = {value for value in item.after.values if self.world.cluster_at(value) in run.plan.sources}
-            self._check_stage(event, run, item.after.name, home - before, others=bool(before - home))
+            first = bool(before - home) and not self.published_at_home.get((run.id, name))
+            if seen is not None and seen.steered:
+                self._check_members(event, run, seen, home, first=first)
+            elif home - before:
+                if first:
+                    self._check_first_addresses(event, run, name, home - before)
+                self._check_stage(event, run, name, home - before)
 
-    def _check_stage(
-        self, event: trace.Applied, run: TrackedRun, name: str, added: set[str], *, others: bool
+    def _check_members(
+        self, event: trace.Applied, run: TrackedRun, seen: RecordSet, home: set[str], *, first: bool
     ) -> None:
-        if not added:
-            return
-        published_at_home = self.published_at_home.setdefault((run.id, name), {})
-        application = str(event.change.application) if event.change is not None else ""
+        """A stage of a steered name raises weights. Members without weights, and those of weight 1, return in one."""
+        world, steered = self.world, self.world.steered
+        assert steered is not None
+        now = steered.switches(world.zones[ZONE].current.routed[seen.name])
+        clusters = {value: str(world.cluster_at(value)) for value in home}
+        risen = {value for value, one in clusters.items() if now[one] > seen.weight_of(one)}
+        off = [clusters[value] for value in risen if not seen.weight_of(clusters[value])]
+        resting = steered.switches(RoutedName(name=seen.name, records=steered.records))
+        if first and any(resting[one] not in (0, 1) for one in off):
+            partly = any(now[one] < resting[one] for one in off)
+            self.must(partly, event.at, f"{run.id} returns all clients of {seen.name} at once")
+        if risen:
+            self._check_stage(event, run, seen.name, risen)
+
+    def _check_first_addresses(
+        self, event: trace.Applied, run: TrackedRun, name: str, added: set[str]
+    ) -> None:
         returning = {
             value
             for part in run.plan.applications
@@ -247,12 +269,18 @@ class HomeInStages(Oracle):
             for value in set(change.after.values) - set(change.before.values if change.before else ())
             if self.world.cluster_at(value) in run.plan.sources
         }
-        if others and not published_at_home and len(returning) > 1:
+        if len(returning) > 1:
             self.must(added < returning, event.at, f"{run.id} returns all clients of {name} at once")
+
+    def _check_stage(self, event: trace.Applied, run: TrackedRun, name: str, added: set[str]) -> None:
+        published_at_home = self.published_at_home.setdefault((run.id, name), {})
+        application = str(event.change.application) if event.change is not None else ""
         last = max(published_at_home.values(), default=float("-inf"))
         waited = event.at - last
         self.must(
-            waited >= TTL_S, event.at, f"{run.id} goes on with {name} {waited:.1f} s after its last stage"
+            waited >= self.world.ttl_s(application),
+            event.at,
+            f"{run.id} goes on with {name} {waited:.1f} s after its last stage",
         )
         for value in sorted(added - set(published_at_home)):
             self._check_ready_at_home(event, run, application, value)
@@ -313,14 +341,16 @@ class HomeIsRestored(Oracle):
         run = self.runs.of_intent(event.intent)
         if run is None or run.plan.run_kind is RunKind.FAILBACK or event.change is None:
             return
-        for item in event.change.changes:
+        for item in event.answers:
             for value in set(item.before.values if item.before else ()) - set(item.after.values):
                 if self.world.cluster_at(value) in run.plan.sources:
                     self.removed[item.after.name, value] = (run.id, str(event.change.application))
 
     def _is_idle_standby(self, value: str, application: str) -> bool:
         """It had clients only in place of another cluster."""
-        return application == SHOP and bool(self.world.parts) and self.world.cluster_at(value) == STANDBY
+        cluster = self.world.cluster_at(value)
+        empty = application == SHOP and bool(self.world.parts) and cluster == STANDBY
+        return empty or cluster in self.world.standbys(application)
 
     def _check_home(self, run: TrackedRun, at: float) -> None:
         included = {part.application for part in run.plan.applications if part.left_out is None}

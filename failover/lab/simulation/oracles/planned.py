@@ -58,7 +58,7 @@ class NoEmptyPlan(Oracle):
                     )
             for change in part.records:
                 self.must(
-                    bool(change.after.values),
+                    bool(change.after.answered),
                     event.at,
                     f"{run.id} leaves {change.after.name} without a target",
                 )

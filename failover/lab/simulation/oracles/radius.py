@@ -133,7 +133,7 @@ class CapacityFloor(Oracle):
         self.published = {
             item.name: set(item.values)
             for zone in world.zones.values()
-            for item in zone.current.record_sets.values()
+            for item in zone.answers(zone.current).values()
         }
         self.taken_out: dict[str, set[str]] = defaultdict(set)
         """By name: addresses that someone removed by hand. Their clusters still run and may get clients."""
@@ -154,7 +154,7 @@ class CapacityFloor(Oracle):
             app for app in self.world.policy.applications if app.name == event.change.application
         )
         holds = application.on_shortage is OnShortage.HOLD or run.plan.run_kind is RunKind.DRAIN
-        for item in event.change.changes:
+        for item in event.answers:
             gone = set(item.before.values if item.before else ()) - set(item.after.values)
             if not gone:
                 continue
@@ -179,12 +179,14 @@ class CapacityFloor(Oracle):
 
     def _demand(self, run: TrackedRun, application: ApplicationName, left: set[str]) -> int:
         """The replicas that the clients need. A cluster that has left the policy takes its replicas along. After a loss, a second
-        dead address that stays in the name keeps its share of the clients, until its own run.
+        dead address that stays in the name keeps its share of the clients, until its own run. A standby's replicas had
+        no clients.
         """
         world, clusters = self.world, self._clusters_at(left)
         gone = world.ever_left_out | {cluster for name, cluster in world.ever_edited if name == application}
         ref = MAIN_WORKLOADS[application]
         demand = world.demand(ref) - sum(max(REPLICAS, world.ready(name, ref)) for name in gone)
+        demand -= REPLICAS * len(world.idle_standbys(application) - gone)
         dead = sum(map(world.is_dead, clusters)) if run.plan.run_kind in UNPLANNED else 0
         return demand * (len(clusters) - dead) // len(clusters) if dead else demand
 
@@ -213,7 +215,7 @@ class NewAddressesServe(Oracle):
         if run is None or not run.unplanned or run.plan.overrides:
             return
         ref = MAIN_WORKLOADS[event.change.application]
-        for item in event.change.changes:
+        for item in event.answers:
             added = set(item.after.values) - set(item.before.values if item.before else ())
             for name in filter(None, map(self.world.cluster_at, sorted(added))):
                 cluster = self.world.clusters[name]

@@ -20,7 +20,8 @@ class PublishedClustersAreWhole(Oracle):
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
-        self.published = self._clusters(world.zones[ZONE].current.record_sets[NAME, "A"].values)
+        zone = world.zones[ZONE]
+        self.published = self._clusters(zone.answers(zone.current)[NAME, "A"].values)
         self.by_hand: set[ClusterName] = set()
         """Clusters whose address somebody else has put into the name."""
 
@@ -42,7 +43,7 @@ class PublishedClustersAreWhole(Oracle):
                 event.at,
                 f"{run.id} stops {event.workload} in {event.target}, where clients are sent",
             )
-        for item in event.change.changes if event.kind == "records" and event.change is not None else ():
+        for item in event.answers:
             before = self._clusters(item.before.values if item.before else ())
             for name in sorted(self._clusters(item.after.values) - before) if item.after.name == NAME else ():
                 self._check_added(run, name, event.at)

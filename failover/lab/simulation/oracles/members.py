@@ -1,0 +1,133 @@
+"""Oracles of I46: a steered name stays its owner's. They compare the zone's raw records."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+from failover.dnszones.steering.routing_records import RoutingRecord
+from failover.lab.simulation import trace
+from failover.lab.simulation.fleet import MAIN_WORKLOADS, ZONE
+from failover.lab.simulation.steered_name import SteeredName
+from failover.lab.simulation.world import SimulatedWorld
+from failover.lab.twins.routed_name import OFF_CHECK
+from failover.model.ids import ClusterName
+from failover.model.journal import RunClosed
+from failover.model.plan import RunKind
+
+from .base import Oracle, Runs, TrackedRun
+
+
+class OnlyTheSteeredField(Oracle):
+    invariant, about = (
+        "I46",
+        "of a steered name, only the weights or health checks of the clusters' members change",
+    )
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.routed = world.zones[ZONE].current.routed
+
+    def see(self, event: trace.Event) -> None:
+        steered = self.world.steered
+        if steered is None or not isinstance(event, trace.Published):
+            return
+        before, self.routed = self.routed[steered.name].records, event.routed
+        after = event.routed[steered.name].records
+        if event.by:
+            same = [one.key for one in before] == [one.key for one in after]
+            self.must(same, event.at, f"{event.by} created, renamed or deleted a record of {steered.name}")
+            for old, new, own in zip(before, after, steered.records, strict=False):
+                self.must(
+                    new in _allowed(steered, old, new, own), event.at, f"{event.by} made {new} of {old}"
+                )
+
+
+def _allowed(
+    steered: SteeredName, old: RoutingRecord, new: RoutingRecord, own: RoutingRecord
+) -> list[RoutingRecord]:
+    """What a controller may make of a record. `own`: as its owner wrote it."""
+    if steered.cluster_of(old) is None:
+        return [old]
+    if steered.is_weighted:
+        return [replace(old, weight=new.weight)]
+    return [replace(old, check=check) for check in (own.check, OFF_CHECK)]
+
+
+class OwnersRecordsReturn(Oracle):
+    """A failback is judged for the members of its own clusters, and the end for all records and the TXT record."""
+
+    invariant, about = "I46", "after all failbacks, the records of a steered name are its owner's"
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.edited_at = float("-inf")
+        """When the owner last wrote a record."""
+        self.routed = world.zones[ZONE].current.routed
+
+    def see(self, event: trace.Event) -> None:
+        steered = self.world.steered
+        if steered is None:
+            return
+        if isinstance(event, trace.Published):
+            self.edited_at = event.at if not event.by and event.routed != self.routed else self.edited_at
+            self.routed = event.routed
+        if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, RunClosed):
+            run = self.runs.by_id.get(event.entry.run)
+            if run is not None and run.plan.run_kind is RunKind.FAILBACK and run.closed == "done":
+                self._check_failback(steered, run, event.at)
+
+    def _check_failback(self, steered: SteeredName, run: TrackedRun, at: float) -> None:
+        """A standby may still stand in for another cluster."""
+        returned = any(
+            part.application == steered.application and part.left_out is None
+            for part in run.plan.applications
+        )
+        if not returned or run.plan.ends_preparation or self.edited_at >= run.at:
+            return
+        edited = {cluster for name, cluster in self.world.ever_edited if name == steered.application}
+        home = set(run.plan.sources) - edited - (steered.standbys if steered.is_weighted else set())
+        wrong = list(_differing(self.world, steered, home))
+        self.must(not wrong, at, f"{run.id} is done, and {'; '.join(wrong)}")
+
+    def settled(self, typed: Sequence[str]) -> None:
+        if self.world.steered is not None:
+            after = ", ".join(f"`{one}`" for one in typed) or "no command"
+            wrong = list(not_the_owners(self.world))
+            self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after {after}")
+
+
+def not_the_owners(world: SimulatedWorld) -> Iterator[str]:
+    """How the steered name differs from what its owner wrote. While a member stays off for want of replicas, so may standbys differ."""
+    steered = world.steered
+    if steered is None:
+        return
+    held = world.zones[ZONE].current.routed[steered.name]
+    yield from _differing(
+        world,
+        steered,
+        steered.members - (steered.standbys if _empty(world, steered) - steered.standbys else set()),
+    )
+    if held.remembered and held.records == steered.records:
+        yield f"the zone still remembers {', '.join(held.remembered)}"
+
+
+def _differing(
+    world: SimulatedWorld, steered: SteeredName, clusters: Collection[ClusterName]
+) -> Iterator[str]:
+    """The records of these clusters that are not the owner's. A member whose cluster has no replicas may be off."""
+    held, empty = world.zones[ZONE].current.routed[steered.name], _empty(world, steered)
+    weights = steered.switches(held)
+    for one, own in zip(held.records, steered.records, strict=False):
+        cluster = steered.cluster_of(own)
+        if one != own and cluster in clusters and not (cluster in empty and not weights[cluster]):
+            now, owners = (one.weight, own.weight) if steered.is_weighted else (one.check, own.check)
+            yield f"{own.identifier} {own.record_type} has {now!r}, and its owner wrote {owners!r}"
+
+
+def _empty(world: SimulatedWorld, steered: SteeredName) -> set[ClusterName]:
+    """The clusters with a member that lack the application, or a part of it."""
+    main = MAIN_WORKLOADS[steered.application]
+    refs = world.parts if main in world.parts else (main,)
+    return {name for name in steered.members if not all(world.wanted(name, ref) for ref in refs)}
+
+
+MEMBERS = (OnlyTheSteeredField, OwnersRecordsReturn)

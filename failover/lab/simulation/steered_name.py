@@ -1,0 +1,167 @@
+"""The steered name of a simulated fleet: the routing records that its owner wrote, and where a zone's raw records send clients.
+
+It reads records and never the controller's record sets, so that oracles do not share a mistake of the product's reading.
+"""
+
+from dataclasses import dataclass, replace
+from random import Random
+
+from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
+from failover.lab.twins.routed_name import OFF_CHECK, Health, RoutedName, all_healthy
+from failover.model.ids import ClusterName
+from failover.model.members import Routing, Weight
+from failover.model.policy import Application, ClusterEntry, Policy
+from failover.model.records import RecordSet, RecordType
+
+from .fleet import APEX, STANDBY, TTL_S, Shape
+
+FOREIGN = "legacy"
+"""The set identifier of a member that leads to no cluster."""
+FOREIGN_TARGETS = {"A": "203.0.113.50", "AAAA": "2001:db8:ffff::50", "alias": "legacy.example.org."}
+WEIGHTS: dict[str, tuple[Weight, ...]] = {
+    "whole": (10, 20, 30, 50, 70, 100, 200, 255),
+    "small": (1, 2, 3, 5),
+    "fractions": (0.1, 0.2, 0.25, 0.6, 1.5),
+}
+"""The weights from which an owner chooses. Only Cloud DNS takes fractions."""
+
+
+@dataclass(slots=True, kw_only=True)
+class SteeredName:
+    """`records`: as the owner wants them now. `clusters`: of each set identifier. `weights`: those from which the owner chooses."""
+
+    application: str
+    records: tuple[RoutingRecord, ...]
+    clusters: dict[str, ClusterEntry]
+    weights: tuple[Weight, ...]
+
+    @property
+    def name(self) -> str:
+        return f"{self.application}.{APEX}"
+
+    @property
+    def ttl_s(self) -> int:
+        return self.records[0].ttl
+
+    @property
+    def is_weighted(self) -> bool:
+        return self.records[0].routing is Routing.WEIGHTED
+
+    @property
+    def members(self) -> set[ClusterName]:
+        """The clusters that have a member."""
+        return {entry.name for entry in self.clusters.values()}
+
+    @property
+    def standbys(self) -> set[ClusterName]:
+        """The clusters that the owner gives no clients: by weight 0, or as the secondary."""
+        idle = (one for one in self.records if one.secondary or not one.weight)
+        return {cluster for one in idle if (cluster := self.cluster_of(one))}
+
+    def cluster_of(self, record: RoutingRecord) -> ClusterName | None:
+        entry = self.clusters.get(record.identifier)
+        return entry.name if entry is not None else None
+
+    def answers(self, held: RoutedName, healthy: Health = all_healthy) -> RecordSet:
+        """Where clients go, as a weighted A record set of the clusters' addresses. Each type has an equal part of the clients."""
+        kinds, shares = sorted({one.record_type for one in held.records}), dict[str, float]()
+        for kind in kinds:
+            for record, share in held.shares(healthy, kind).items():
+                entry = self.clusters.get(record.identifier)
+                address = entry.ipv4[0] if entry is not None else FOREIGN_TARGETS["A"]
+                shares[address] = shares.get(address, 0.0) + share / len(kinds)
+        values = tuple(sorted(shares))
+        weights = tuple(shares[one] for one in values)
+        return RecordSet(
+            name=self.name, record_type=RecordType.A, ttl=self.ttl_s, values=values, weights=weights
+        )
+
+    def switches(self, held: RoutedName) -> dict[str, Weight]:
+        """The weight of each cluster's member, the highest of its types. One with the failing check has 0."""
+        found: dict[str, Weight] = {}
+        for one in held.records:
+            if cluster := self.cluster_of(one):
+                found[cluster] = max(found.get(cluster, 0), 0 if one.check == OFF_CHECK else one.weight)
+        return found
+
+    def steered_in(self, policy: Policy) -> Policy:
+        """The policy in which the application runs where it has members, and its name is steered."""
+        provider = "clouddns" if self.weights == WEIGHTS["fractions"] else "route53"
+        return replace(
+            policy,
+            fleet=replace(policy.fleet, clusters=tuple(map(_with_ipv6, policy.fleet.clusters))),
+            zones=tuple(replace(zone, provider=provider) for zone in policy.zones),
+            applications=tuple(
+                self._steered(one) if one.name == self.application else one for one in policy.applications
+            ),
+        )
+
+    def _steered(self, application: Application) -> Application:
+        (name,), members = application.dns, self.members
+        clusters = tuple(one for one in name.clusters if one in members)
+        return replace(
+            application,
+            workloads=tuple(
+                replace(one, placement=tuple(rule for rule in one.placement if rule.cluster in members))
+                for one in application.workloads
+            ),
+            dns=(replace(name, record_type=RecordType.STEERED, clusters=clusters),),
+        )
+
+
+def draw_steered_name(seed: int, shape: Shape, policy: Policy) -> SteeredName:
+    """Draw the owner's records, by random numbers of their own.
+
+    An application of several parts has weights, since its standby cluster starts empty. Failover routing has two members, so
+    its application runs in two clusters: that takes a `shop` without manifests.
+    """
+    dice = Random(f"members/{seed}")  # noqa: S311 - reproducible, not secret
+    application = dice.choices(("shop", "ledger"), (3, 1))[0]
+    has_parts = shape.parts and application == "shop"
+    in_two = application == "shop" and not shape.deploys
+    routing = dice.choices(tuple(Routing), (1, 0, 0) if has_parts else (6, 2, 3 * in_two))[0]
+    weighted = routing is Routing.WEIGHTED
+    scale = dice.choices(tuple(WEIGHTS), (3, 1, 1))[0] if weighted else "whole"
+    entries = [_with_ipv6(entry) for entry in policy.fleet.clusters]
+    if routing is Routing.FAILOVER:
+        first = dice.choice(entries)
+        entries = [first, dice.choice([one for one in entries if one.region != first.region])]
+    standby = STANDBY if has_parts else dice.choice(entries).name if dice.random() < 0.5 else ""
+    clusters = {f"to-{entry.name}": entry for entry in entries}
+    foreign = [FOREIGN] if routing is not Routing.FAILOVER and dice.random() < 0.25 else []
+    alias = scale != "fractions" and dice.random() < 0.2
+    kinds = ("A", "AAAA") if dice.random() < 0.6 else ("A",)
+    alike = dice.random() < 0.85
+    records = []
+    for number, identifier in enumerate((*clusters, *foreign)):
+        entry, weight = clusters.get(identifier), dice.choice(WEIGHTS[scale])
+        idle = entry.name == standby if entry is not None else dice.random() < 0.5
+        for kind in kinds:
+            weight = weight if alike else dice.choice(WEIGHTS[scale])
+            record = RoutingRecord(
+                record_type=kind,
+                identifier=identifier,
+                targets=(_target(entry, "alias" if alias else kind),),
+                ttl=ALIAS_TTL_S if alias else TTL_S,
+                routing=routing,
+                weight=(weight * 0 if idle else weight) if weighted else 1,
+                check="" if alias else f"check-{number}",
+                secondary=routing is Routing.FAILOVER and number > 0,
+                alias=alias,
+                watches_target=alias,
+                region=f"region-{number}" if routing is Routing.LATENCY else "",
+            )
+            records.append(record)
+    return SteeredName(
+        application=application, records=tuple(records), clusters=clusters, weights=WEIGHTS[scale]
+    )
+
+
+def _with_ipv6(entry: ClusterEntry) -> ClusterEntry:
+    return replace(entry, ipv6=(f"2001:db8::{entry.ipv4[0].rpartition('.')[2]}",))
+
+
+def _target(entry: ClusterEntry | None, kind: str) -> str:
+    if entry is None:
+        return FOREIGN_TARGETS[kind]
+    return {"A": entry.ipv4[0], "AAAA": entry.ipv6[0], "alias": f"dualstack.{entry.hostname}."}[kind]

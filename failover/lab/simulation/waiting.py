@@ -1,0 +1,52 @@
+"""Waits until a simulated fleet is healthy before its faults, and until it has come to rest after them."""
+
+from failover.model.verdict import VerdictKind
+
+from .fleet import MAIN_WORKLOADS
+from .simulated_operators import answer_waiting_runs
+from .world import SimulatedWorld
+
+QUIET_PHASE_S = 45.0
+"""After the last fault, the controller has this long to recover."""
+WAKE_UP_S = 100.0
+"""A controller that was frozen needs this long to warm up, confirm an outage and act."""
+REST_MAX_S = 700.0
+"""How long open runs may take to finish. Longer than a step waits for its replicas."""
+
+
+async def wait_until_healthy(world: SimulatedWorld) -> None:
+    """Wait until the first controller is active, sees every cluster healthy and has read every inventory."""
+    for _ in range(400):
+        await world.clock.sleep(0.1)
+        process = world.acting
+        controller = process.controller if process is not None else None
+        if controller is None or controller.context.judgement.warm_up is not None:
+            continue
+        healthy = all(
+            one.kind is VerdictKind.HEALTHY
+            for one in controller.context.judgement.verdicts
+            if world.serves(
+                one.subject.cluster, one.subject.application or ""
+            )  # an empty standby cluster does not
+        )
+        if (
+            healthy
+            and controller.acting
+            and len(controller.context.observed.inventories) == len(world.clusters)
+        ):
+            return
+    raise RuntimeError("the fleet did not become healthy")
+
+
+async def wait_until_settled(world: SimulatedWorld, quiet_s: float = QUIET_PHASE_S) -> None:
+    """Wait until open runs have ended, resolver caches have expired, and a controller that was frozen has caught up."""
+    began, ttl_s = world.mono, max(map(world.ttl_s, MAIN_WORKLOADS))
+    await world.clock.sleep(quiet_s)
+    await answer_waiting_runs(world)
+    while world.mono - began < REST_MAX_S:
+        process = world.acting
+        controller = process.controller if process is not None else None
+        settled = world.mono - world.thawed_at >= WAKE_UP_S and world.mono - world.zones_changed_at >= ttl_s
+        if settled and controller is not None and controller.acting and not controller.context.open_runs():
+            return
+        await world.clock.sleep(1.0)
