@@ -11,13 +11,14 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.owned_names import not_adopted
 from failover.model.plan import ApplicationPlan, Plan, RunKind
-from failover.model.policy import Application
+from failover.model.policy import Application, OnShortage, WorkloadRef
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.members import intended_set, switched_off_again
-from failover.planner.intended.names import duties_of, intended_values
+from failover.planner.intended.names import Duties, Duty, duties_of, intended_values
+from failover.planner.losses import is_single_writer
 from failover.planner.records.record_changes import (
     current_set,
     is_ours,
@@ -28,9 +29,10 @@ from failover.planner.records.record_changes import (
     with_policy_ttl,
     zone_unreadable,
 )
-from failover.planner.records.switching import cluster_values, with_weights, without
+from failover.planner.records.switching import cluster_values, standby_clusters, with_weights, without
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import Builder
+from failover.planner.together.groups import runs_in_each
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,10 +151,38 @@ def _switched(
         for value in set(written.values) - set(held.values):
             after = with_weights(after, {value: written.weight_of(value)}, written.resting_weight(value))
         after = without(after, set(cluster_values(fleet, held)) - set(written.values))
-    after = switched_off_again(fleet, application, after, duties)
+    off = switched_off_again(fleet, application, after, duties)
     if fleet.request.by_person:
-        after = intended_set(fleet, application, name, after, duties)
+        after = intended_set(fleet, application, name, off, duties)
+    elif _keeps_floor(fleet, application, after, off, duties):
+        after = off
     return after if fleet.request.members_only else with_policy_ttl(name, after)
+
+
+def _keeps_floor(
+    fleet: FleetView, application: Application, held: RecordSet, after: RecordSet, duties: Duties
+) -> bool:
+    """Whether the clusters that stay have the floor ready (I9). Clients that fail anyway wait for it only under `hold`."""
+    own = cluster_values(fleet, held)
+    staying = {cluster for value in after.answered for cluster in own.get(value, ())}
+    leaving = {cluster for value in held.answered for cluster in own.get(value, ())} - staying
+    failing = all(duties.get(one, Duty.EITHER).leaves for one in leaving)
+    if not leaving or (failing and application.on_shortage is not OnShortage.HOLD):
+        return True
+    idle = standby_clusters(fleet, application) - staying
+
+    def is_ready(ref: WorkloadRef, demand: int) -> bool:
+        states = {one: state for one in (*staying, *idle) if (state := fleet.state(one, ref)) is not None}
+        ready = sum(state.ready for one, state in states.items() if one in staying and fleet.credited(one))
+        unused = sum(state.wanted for one, state in states.items() if one in idle)
+        return ready * 100 >= (demand - unused) * application.floor
+
+    return all(
+        is_ready(one.ref, demand.replicas)
+        for one in application.workloads
+        if not is_single_writer(fleet, one) and not runs_in_each(fleet, one)
+        if (demand := fleet.demands.get((application.name, one.ref))) is not None
+    )
 
 
 def _as_intended(

@@ -189,6 +189,23 @@ def test_a_running_drain_stops_nothing_behind_a_member_that_its_owner_has_switch
     run_virtual(story())
 
 
+def test_automation_leaves_a_member_on_that_serves_while_the_others_lack_the_floor() -> None:
+    async def story() -> None:
+        fleet = await a_steered_fleet(weighted(50, 30, 20))
+        await lose(fleet, "north")
+        await recover(fleet, "north")
+        fleet.clusters["south-1"].set_nodes(0, noticed_s=600)
+        await fleet.clock.sleep(20)
+        fleet.zone.set_routing(NAME, weighted(50, 30, 20))
+        await fleet.clock.sleep(60)
+        assert (fleet.weights, told(fleet)[1]["member-on"]) == ((50, 30, 20), "page")
+        fleet.clusters["south-1"].set_nodes(3)
+        await fleet.until(lambda: fleet.weights == (0, 30, 20), seconds=60, step=1)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
 def test_outside_mode_auto_a_member_that_its_owner_switches_on_pages_until_a_person_repairs_it() -> None:
     async def story() -> None:
         fleet = await a_steered_fleet(latency(), mode=Mode.APPROVE)
