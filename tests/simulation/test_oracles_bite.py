@@ -47,7 +47,7 @@ CAUGHT = (
     ("no-limits", "I8", 1),
     ("wall-clock-for-deadlines", "I8", 4),
     ("wall-clock-for-deadlines", "I15", 3),
-    ("floor-ignored", "I9", 49),
+    ("floor-ignored", "I9", 73),
     ("floor-ignored", "I10", 2),
     ("removes-before-adding", "I10", 1),
     ("removes-before-adding", "I15", 1),
@@ -138,8 +138,13 @@ CAUGHT_IN_STORIES = {
     "pays-a-stranger": ("I31", "16-rebuilt-under-its-name"),
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
-HALVES_OF_I22 = (("forgets-the-fence", "took epoch", 11), ("sends-after-the-lease", "lease had expired", 1))
-"""Mutant, the words in which the oracle must catch it, and the first seed."""
+HALVES = (
+    ("forgets-the-fence", "I22", "took epoch", 11),
+    ("sends-after-the-lease", "I22", "lease had expired", 1),
+    ("drops-the-owners-check", "I46", "wrote that", 11),
+    ("returns-at-a-flat-weight", "I46", "as its owner wrote", 11),
+)
+"""Invariants that break in two ways: mutant, invariant, the words in which the oracle must catch it, and the first seed."""
 PLAYED: dict[tuple[str, int], list[str]] = {(name, seed): [] for name, _, seed in CAUGHT}
 for _name, _invariant, _seed in CAUGHT:
     PLAYED[_name, _seed].append(_invariant)
@@ -172,26 +177,23 @@ def test_a_broken_controller_is_caught_in_a_story(name: str) -> None:
 
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
-    invariants = {f"I{number}" for number in range(1, 46)}
+    invariants = {f"I{number}" for number in range(1, 47)}
     assert {oracle.invariant for oracle in ORACLES} == invariants
-    assert {invariant for _, invariant, _ in CAUGHT} == invariants | {"liveness"}
-    caught = {name for name, _, _ in (*CAUGHT, *HALVES_OF_I22)} | set(CAUGHT_IN_STORIES)
+    assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} == invariants | {"liveness"}
+    caught = {name for name, *_ in (*CAUGHT, *HALVES)} | set(CAUGHT_IN_STORIES)
     assert caught == {mutant.name for mutant in MUTANTS}
 
 
-def test_both_halves_of_one_acting_epoch_bite() -> None:
-    """An older epoch, and what comes after its lease, are two ways to break I22."""
-    said = {}
-    for name, words, first in HALVES_OF_I22:
-        (mutant,) = (one for one in MUTANTS if one.name == name)
-        assert "I22" in mutant.caught_by
-        for seed in range(first, first + PATIENCE):
-            with mutant.alive():
-                found = play(seed, schedule_of(seed, only=mutant.faults)).violations
-            said[name] = any(item.invariant == "I22" and words in item.sentence for item in found)
-            if said[name]:
-                break
-    assert said == {"forgets-the-fence": True, "sends-after-the-lease": True}
+@pytest.mark.parametrize(("name", "invariant", "words", "first"), HALVES)
+def test_both_halves_of_an_invariant_bite(name: str, invariant: str, words: str, first: int) -> None:
+    (mutant,) = (one for one in MUTANTS if one.name == name)
+    assert invariant in mutant.caught_by
+    with mutant.alive():
+        assert any(
+            item.invariant == invariant and words in item.sentence
+            for seed in range(first, first + PATIENCE)
+            for item in play(seed, schedule_of(seed, only=mutant.faults)).violations
+        )
 
 
 def test_a_mutant_leaves_the_shipped_code_as_it_was() -> None:

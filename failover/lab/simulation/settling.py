@@ -70,6 +70,8 @@ def _request(words: list[str]) -> dict[str, Any]:
             return start | {"kind": "prune", "applications": [application], "cluster": cluster}
         case ["dns", "adopt", zone]:
             return start | {"kind": "adoption", "domain": zone}
+        case ["dns", "repair", zone]:
+            return start | {"kind": "repair", "domain": zone}
         case ["approve" | "resume-run" | "abort" as verb, run]:
             return {"verb": verb, "run": run, "reason": "status says so"}
         case ["ack", target, "--identity"]:

@@ -14,8 +14,8 @@ from failover.controller import app
 from failover.controller.decisions import operator_commands
 from failover.controller.runs import apply_changes, raise_fence
 from failover.controller.state import context, leadership
+from failover.controller.state.context import Context
 from failover.controller.state.journal_state import JournalState
-from failover.controller.watches.journal_heads import JournalHeadWatch
 from failover.execution.guards import admission, blast_radius, evidence, permits
 from failover.execution.runs import step_machine
 from failover.health import detector, intermittent, quorum, series, warmup
@@ -449,7 +449,7 @@ def tidies_up() -> list[Patch]:
 
 def ignores_doubt() -> list[Patch]:
     """The controller never stops for a person to confirm a journal that may have been restored from a backup."""
-    return [(owner, "_doubt", returns_none) for owner in (app.Controller, JournalHeadWatch)]
+    return [(Context, "require_operator_review", returns_none)]
 
 
 def tells_twice() -> list[Patch]:

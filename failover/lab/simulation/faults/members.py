@@ -3,11 +3,13 @@
 import asyncio
 from collections.abc import Collection
 from dataclasses import replace
+from random import Random
 
 from failover.lab.simulation.fault_layers import Undo
-from failover.lab.simulation.fleet import ZONE
+from failover.lab.simulation.fleet import TTL_S, ZONE
 from failover.lab.simulation.steered_name import SteeredName
 from failover.lab.simulation.world import SimulatedWorld
+from failover.lab.twins.routed_name import RoutedName
 
 from .people import send_command
 from .registry import NoEffect, combine_undos, fault, undo_by_cancelling
@@ -22,52 +24,85 @@ def _steered(world: SimulatedWorld) -> SteeredName:
     return world.steered
 
 
+def _held(world: SimulatedWorld) -> RoutedName:
+    return world.zones[ZONE].current.routed[_steered(world).name]
+
+
 def _write(world: SimulatedWorld, keys: Collection[tuple[str, str]]) -> None:
     """The owner writes these records as they should be, in one change."""
-    steered, zone = _steered(world), world.zones[ZONE]
-    held = zone.current.routed[steered.name].records
-    records = tuple(own if own.key in keys else one for own, one in zip(steered.records, held, strict=True))
-    if records != held:
-        world.log(
-            f"the owner writes {', '.join(f'{one.identifier} {one.record_type} {one.weight}' for one in records if one.key in keys)}"
-        )
-        zone.set_routing(steered.name, records)
-
-
-@fault("owner-edits-a-weight", "members", drawn=False)
-def owner_edits_a_weight(world: SimulatedWorld) -> None:
-    """The owner gives a member another weight, whether it is off or on. A standby stays one."""
     steered = _steered(world)
-    if not steered.is_weighted:
-        raise NoEffect
-    identifier = world.random.choice(sorted({one.identifier for one in steered.records if one.weight}))
-    held = world.zones[ZONE].current.routed[steered.name].records
+    records = [
+        own if own.key in keys else one
+        for own, one in zip(steered.records, _held(world).records, strict=True)
+    ]
+    written = (f"{one.identifier} {one.record_type} {one.weight}" for one in records if one.key in keys)
+    world.log(f"the owner writes {', '.join(written)}")
+    world.zones[ZONE].set_routing(steered.name, records)
+
+
+def _edit_a_weight(world: SimulatedWorld, dice: Random) -> None:
+    """The new weight differs from the present one: nothing could tell the owner's weight from ours if they were equal."""
+    steered, held = _steered(world), _held(world).records
+    identifier = dice.choice(sorted({one.identifier for one in steered.records if one.weight}))
     present = {one.weight for one in held if one.identifier == identifier}
-    weight = world.random.choice([one for one in steered.weights if one not in present])
+    weight = dice.choice([one for one in steered.weights if one not in present])
     steered.records = tuple(
         replace(one, weight=weight) if one.identifier == identifier else one for one in steered.records
     )
     _write(world, [one.key for one in held if one.identifier == identifier])
 
 
+async def _apply_again(world: SimulatedWorld) -> None:
+    """`terraform apply` restores the owner's records, one after the other."""
+    steered = _steered(world)
+    for number in range(len(steered.records)):
+        if steered.records[number] != _held(world).records[number]:
+            _write(world, [steered.records[number].key])
+            await world.clock.sleep(RECORD_S)
+
+
+@fault("owner-edits-a-weight", "members", drawn=False)
+def owner_edits_a_weight(world: SimulatedWorld) -> None:
+    """The owner gives a member another weight, whether it is off or on. A standby stays one."""
+    if not _steered(world).is_weighted:
+        raise NoEffect
+    _edit_a_weight(world, world.random)
+
+
 @fault("owner-applies-again", "members", longest_s=170, drawn=False)
 def owner_applies_again(world: SimulatedWorld) -> Undo:
-    """Some time after a member was switched, `terraform apply` restores the owner's records, one after the other."""
+    """Some time after a member was switched, the owner applies the records again."""
     steered, after_s = _steered(world), world.random.choice((0.2, 3.0, 10.0, 30.0)) * world.random.random()
 
-    async def apply() -> None:
-        for record in steered.records:
-            if record not in world.zones[ZONE].current.routed[steered.name].records:
-                _write(world, [record.key])
-                await world.clock.sleep(RECORD_S)
-
     async def wait_and_apply() -> None:
-        while world.zones[ZONE].current.routed[steered.name].records == steered.records:
+        while _held(world).records == steered.records:
             await world.clock.sleep(RECORD_S)
         await world.clock.sleep(after_s)
-        world.background_tasks.append(asyncio.ensure_future(apply()))
+        world.background_tasks.append(asyncio.ensure_future(_apply_again(world)))
 
     return undo_by_cancelling(asyncio.ensure_future(wait_and_apply()))
+
+
+@fault("owner-writes-between-stages", "members", drawn=False)
+def owner_writes_between_stages(world: SimulatedWorld) -> None:
+    """While clients next return in stages, the owner edits a weight or applies the records again. It may come after all other faults."""
+    steered, dice = _steered(world), Random(world.random.random())  # noqa: S311 - reproducible, not secret
+    if not steered.is_weighted:
+        raise NoEffect
+
+    async def wait_and_write() -> None:
+        while not any(
+            0 < one.weight < own.weight
+            for one, own in zip(_held(world).records, steered.records, strict=True)
+        ):
+            await world.clock.sleep(RECORD_S)
+        await world.clock.sleep(dice.uniform(0.0, 2 * TTL_S))
+        if dice.random() < 0.5:
+            _edit_a_weight(world, dice)
+        else:
+            await _apply_again(world)
+
+    world.background_tasks.append(asyncio.ensure_future(wait_and_write()))
 
 
 @fault("provider-falls-back", "members", longest_s=170, drawn=False)

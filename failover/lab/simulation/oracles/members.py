@@ -1,7 +1,7 @@
 """Oracles of I46: a steered name stays its owner's. They compare the zone's raw records."""
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import fields, replace
 
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.lab.simulation import trace
@@ -37,7 +37,9 @@ class OnlyTheSteeredField(Oracle):
             self.must(same, event.at, f"{event.by} created, renamed or deleted a record of {steered.name}")
             for old, new, own in zip(before, after, steered.records, strict=False):
                 self.must(
-                    new in _allowed(steered, old, new, own), event.at, f"{event.by} made {new} of {old}"
+                    new in _allowed(steered, old, new, own),
+                    event.at,
+                    f"{event.by} wrote that {_difference(new, old)}",
                 )
 
 
@@ -119,8 +121,14 @@ def _differing(
     for one, own in zip(held.records, steered.records, strict=False):
         cluster = steered.cluster_of(own)
         if one != own and cluster in clusters and not (cluster in empty and not weights[cluster]):
-            now, owners = (one.weight, own.weight) if steered.is_weighted else (one.check, own.check)
-            yield f"{own.identifier} {own.record_type} has {now!r}, and its owner wrote {owners!r}"
+            yield f"{_difference(one, own)} as its owner wrote"
+
+
+def _difference(record: RoutingRecord, other: RoutingRecord) -> str:
+    """`to-north-a1 A has weight 100, not 30`."""
+    pairs = ((one.name, getattr(record, one.name), getattr(other, one.name)) for one in fields(record))
+    told = "; ".join(f"{name} {new!r}, not {old!r}" for name, new, old in pairs if new != old)
+    return f"{other.identifier} {other.record_type} has {told}"
 
 
 def _empty(world: SimulatedWorld, steered: SteeredName) -> set[ClusterName]:
