@@ -94,7 +94,7 @@ class _Survey:
             (one, item.name) for item in policy.applications for one in item.dns if one.zone == entry.name
         ]
         existing = {name for name, kind in listed if kind in WIRE_TYPES and not is_scratch(name, self._apex)}
-        self._marks = owner_sentences(existing, self._values)
+        self._marks = owner_sentences(existing, self._values, ())
         servers = {
             endpoint_key(value) for key, values in self._values.items() if key[1] == "NS" for value in values
         }

@@ -97,7 +97,7 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
     steered = {name for name, kind in names if kind == RecordType.STEERED}
     plain = list(dict.fromkeys(name for name, _ in names if name not in steered))
     managed = frozenset((*names, *((name, kind.value) for name in steered for kind in WIRE_TYPES)))
-    marked = owner_sentences([name for name in plain if name not in around.create_only], records)
+    marked = owner_sentences(plain, records, around.create_only)
     told = (*marked.values(), *(delegation_of(name, records, apex) for name in plain))
     found = [
         *(Finding(sentence, stays=True) for sentence in told if sentence),
@@ -119,7 +119,7 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
 # -- other tools -------------------------------------------------------------------------------------------------------
 
 
-def owner_sentences(names: Collection[str], records: Records) -> dict[str, str]:
+def owner_sentences(names: Collection[str], records: Records, create_only: Collection[str]) -> dict[str, str]:
     """By name, why another tool would change it back. Its mark is a TXT record at the name, or at the name with a prefix."""
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     found: dict[str, str] = {}
@@ -127,6 +127,8 @@ def owner_sentences(names: Collection[str], records: Records) -> dict[str, str]:
         text = " ".join(values)
         tool = _HERITAGE.search(text)
         if kind != "TXT" or not (tool or OCTODNS in text) or (name := _marked(mark, held)) not in names:
+            continue
+        if tool and name in create_only:
             continue
         who = tool[1] if tool else "octoDNS"
         detail = ", ".join(dict.fromkeys(f"{word} {value}" for word, value in _DETAIL.findall(text)))

@@ -74,15 +74,9 @@ def plan_relocation(
     new_nodes = [placed.on_new_nodes.get(case.key, {}) for case in cases]
     left_out = held_back[0] if held_back and not steps else None
     notes = [*(note for move in moves for note in move.notes), *traffic.notes]
-    if (
-        left_out is None
-        and steps
-        and not application.dns
-        and fleet.request.run_kind is not RunKind.PREPARATION
-    ):
-        notes.append(moved_by_others(application.name))
     if left_out is None:
         notes += (*_warnings(fleet, application, moving), *order.notes(), *new_nodes_note(new_nodes))
+        notes += _unnamed(fleet, application, steps)
     placements = tuple(placement for move in moves for placement in move.placements)
     part = ApplicationPlan(
         application=application.name,
@@ -103,6 +97,12 @@ def plan_relocation(
         on_new_nodes=0 if left_out else sum(sum(one.values()) for one in new_nodes),
     )
     return ApplicationSteps(plan=part, steps=steps)
+
+
+def _unnamed(fleet: FleetView, application: Application, steps: tuple[Step, ...]) -> tuple[str, ...]:
+    """The warning for a move that changes no DNS name."""
+    moves = bool(steps) and fleet.request.run_kind is not RunKind.PREPARATION
+    return (moved_by_others(application.name),) if moves and not application.dns else ()
 
 
 def _distinct(*refusals: Refusal | None) -> tuple[Refusal, ...]:

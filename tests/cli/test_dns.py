@@ -34,6 +34,7 @@ from failover.model.records import RecordChange, RecordSet, RecordType, ServerAn
 from failover.model.steps import ChangeRecordsStep, Phase
 from failover.policy import load_directory
 from failover.store.sqlite import SQLiteStore
+from tests.dnszones.conftest import only_loopback  # noqa: F401
 from tests.dnszones.worlds import APEX, CloudDNSWorld, Route53World
 
 POLICIES = Path(__file__).parents[2] / "policies"

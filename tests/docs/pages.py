@@ -184,7 +184,7 @@ class Reader:
         )
         os.close(terminal)
         if asks := re.match(
-            r"failover (?:(?:evacuate|drain|failback|dns repair|dns adopt) (\S+)|deploy|delete|prune) ?(?!.*--yes)",
+            r"failover (?:(?:evacuate|drain|failback|dns repair|dns adopt|dns selftest) (\S+)|deploy|delete|prune) ?(?!.*--yes)",
             line,
         ):
             os.write(keyboard, f"{(asks[1] or 'web').rpartition('/')[2]}\n".encode())

@@ -382,12 +382,10 @@ def test_a_zone_that_is_in_order_stays_as_it_is(reader: Reader) -> None:
         shows={
             "failover dns repair": "repair of zone/lab-test",
             "failover dns adopt": "adoption of zone/lab-test",
-            "failover dns prepare": "does not say prepare: true",  # the lab's zone is not at Route 53
+            "failover dns prepare": "nothing to do",  # the lab's zone is not at Route 53
+            "failover dns discover": "shop.lab.test",
         },
-        ends={
-            "failover dns prepare": (exits.USAGE,),
-            **dict.fromkeys(("failover dns status", "failover dns verify", "failover dns plan"), LOOKS[""]),
-        },
+        ends=dict.fromkeys(("failover dns status", "failover dns verify", "failover dns plan"), LOOKS[""]),
         again=False,
     )
     assert answers(reader.shop.lab, "shop") == ALL

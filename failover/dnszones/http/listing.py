@@ -30,7 +30,7 @@ def obstacles_of(names: Mapping[Key, DNSName], zone: Listed, apex: str) -> dict[
     """Why steered names cannot be changed, as far as only the `zone` as a whole shows it."""
     steered = {one.name: one for one in names.values() if one.steered}
     values = {key: item.values for key, item in zone.items()}
-    found = owner_sentences([name for name, one in steered.items() if not one.create_only], values)
+    found = owner_sentences(steered, values, [name for name, one in steered.items() if one.create_only])
     routed = {
         endpoint_key(name) for (name, _), item in zone.items() if any(one.identifier for one in item.routed)
     }

@@ -19,8 +19,8 @@ from failover.model.members import Fallback, MemberRecord
 from failover.model.records import RecordSet, RecordType
 from failover.model.zones import NameServer, Zone
 
-QUESTIONS = 6
-"""For each server and type: every answer holds one member."""
+QUESTIONS = 32
+"""For each type, divided among the servers. Every answer holds one member, and those that Route 53 falls back to share equally."""
 
 Values = frozenset[str]
 
@@ -40,7 +40,12 @@ async def _of_name(zone: Zone, servers: Sequence[NameServer], held: RecordSet) -
     asked = [(server, kind) for server in servers for kind in {one.record_type for one in idle[0].records}]
     records = [one for member in held.members for one in member.records]
     answers, values = await asyncio.gather(
-        asyncio.gather(*(_answers(zone, server, held.name, kind) for server, kind in asked)),
+        asyncio.gather(
+            *(
+                _answers(zone, server, held.name, kind, -(-QUESTIONS // len(servers)))
+                for server, kind in asked
+            )
+        ),
         asyncio.gather(*(_values(zone, one) for one in records)),
     )
     of_record = dict(zip(records, values, strict=True))
@@ -61,8 +66,8 @@ async def _of_name(zone: Zone, servers: Sequence[NameServer], held: RecordSet) -
                     name=held.name, cluster=member.value, server=f"{giving[0].address} port {giving[0].port}"
                 )
             )
-        elif all(given is None for given in answers):
-            why = "no name server answered" if servers else "the zone lists no server to ask"
+        elif not any(answers):
+            why = "no name server gave records for it" if servers else "the zone lists no server to ask"
             found.append(Fallback(name=held.name, cluster=member.value, unknown=why))
         elif not any(of_record[one] for one in member.records):
             why = f"{member.records[0].targets[0]} cannot be resolved"
@@ -70,9 +75,9 @@ async def _of_name(zone: Zone, servers: Sequence[NameServer], held: RecordSet) -
     return found
 
 
-async def _answers(zone: Zone, server: NameServer, name: str, kind: str) -> Values | None:
+async def _answers(zone: Zone, server: NameServer, name: str, kind: str, times: int) -> Values | None:
     """Every value of several answers; None without any."""
-    found = await asyncio.gather(*(_ask(zone, server, name, kind) for _ in range(QUESTIONS)))
+    found = await asyncio.gather(*(_ask(zone, server, name, kind) for _ in range(times)))
     given = [one for one in found if one is not None]
     return frozenset().union(*given) if given else None
 

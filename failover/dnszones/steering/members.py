@@ -175,7 +175,7 @@ def _of_routing(records: Sequence[RoutingRecord], checks: Checks) -> Iterator[st
     """Kinds of records that cannot be switched."""
     for record in records:
         if record.other:
-            yield f"it is {record.other}: give it weighted, latency or failover records, one for each cluster"
+            yield f"it is {record.other}: give it a weighted record for each cluster"
         elif record.routing is None:
             what = (
                 f"a plain alias of {record.targets[0]}"

@@ -68,7 +68,8 @@ def _line(text: str) -> Line:
         resting: Weight | str
         set_to: Weight | str
         if "resting-check" in parts:
-            resting, set_to = parts["resting-check"].replace(NO_CHECK, ""), parts["set-check"]
+            resting, set_to = parts["resting-check"], parts["set-check"]
+            resting = "" if resting == NO_CHECK else resting
         else:
             resting, set_to = _weight(parts["resting-weight"]), _weight(parts["set-weight"])
         return Line(
