@@ -357,7 +357,7 @@ def _traffic(
 
     def carry(clusters: Collection[ClusterName]) -> bool:
         return bool(clusters) and all(
-            _carry(fleet, move, clusters, standbys, application.floor) for move in moves if not move.single
+            _carry(fleet, application, move, clusters, standbys) for move in moves if not move.single
         )
 
     return plan_traffic(fleet, application, added, takes_traffic, carry)
@@ -365,19 +365,21 @@ def _traffic(
 
 def _carry(
     fleet: FleetView,
+    application: Application,
     move: Move,
     clusters: Collection[ClusterName],
     standbys: Collection[ClusterName],
-    floor: int,
 ) -> bool:
-    """Whether these clusters end with the floor of the replicas that clients had. The standbys' own ones served none."""
-    ref, rows = move.workload.ref, move.placements
-    idle = sum(
-        row.before - fleet.prepared(row.cluster, ref)
-        for row in rows
-        if row.cluster in standbys and row.cluster not in clusters
-    )
-    needed = max(0, move.loss.demand - idle) * floor
+    """Whether these clusters end with the floor of the replicas that clients had. The standbys' own ones served none.
+
+    A standby may also hold replicas that a run has added, which are no part of the demand. So clients had at least what the
+    other clusters ran.
+    """
+    ref, rows, demand = move.workload.ref, move.placements, move.loss.demand
+    ran = {row.cluster: row.before - fleet.prepared(row.cluster, ref) for row in rows}
+    idle = sum(ran.pop(one, 0) for one in standbys if one not in clusters)
+    serving = sum(count for one, count in ran.items() if (one, application.name) not in fleet.snapshot.away)
+    needed = max(demand - idle, min(demand, serving)) * application.floor
     return sum(row.after for row in rows if row.cluster in clusters) * 100 >= needed
 
 

@@ -79,6 +79,7 @@ NOT_PLAYED = {
 RARE = {
     "held-down": "needs a failback request between the end of the stable time and the end of a hold-down",
     "journal": "needs a store failure within a second of a decision",
+    "still-answered": "needs a provider that falls back to a member for as long as a run waits",
     "stale-evidence": "needs a quorum to fall silent between a verdict and its first change",
 }
 """Rules that 1,000 seeds reach at least once, but not twenty times."""

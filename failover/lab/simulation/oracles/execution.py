@@ -19,6 +19,7 @@ from failover.model.journal import (
     StepFailed,
 )
 from failover.model.plan import RunKind, releases_stuck
+from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep
 
 from .base import DECISION_DELAY_S, Oracle, Runs
@@ -222,7 +223,7 @@ class UnfinishedIsNotFinished(Oracle):
         zone = next(one for one in self.world.zones.values() if one.zone.name == step.zone)
         lately = zone.versions_since(event.at - DECISION_DELAY_S)
         for change in step.changes:
-            history = any(change.after.same_data(zone.as_planned(item, change.after)) for item in lately)
+            history = any(_is_made(change, zone.as_planned(item, change.after)) for item in lately)
             self.must(
                 history, event.at, f"{step.id} is done, and {change.after.name} was not {change.after.values}"
             )
@@ -356,6 +357,15 @@ class OneRecordAChange(Oracle):
         lines = tuple(line_of(entry) for entry in self.world.disk.journal)
         fault = verify(lines, first_previous=genesis(self.world.disk.install_id))
         self.must(fault is None, self.world.mono, f"the chain breaks: {fault}")
+
+
+def _is_made(change: RecordChange, found: RecordSet | None) -> bool:
+    """Whether a record set shows a change. The members of a steered name that it does not switch are their owner's to edit."""
+    before, after = change.before, change.after
+    if not after.steered or before is None or found is None:
+        return after.same_data(found)
+    switched = (one for one in after.values if before.weight_of(one) != after.weight_of(one))
+    return all(found.weight_of(one) == after.weight_of(one) for one in switched)
 
 
 EXECUTION = (
