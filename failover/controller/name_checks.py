@@ -55,11 +55,11 @@ def _unwatched(
                 f"EvaluateTargetHealth, so nothing moves its clients while Route 53's API is away. "
                 f"{remedy if private else 'Give it a health check:'}"
             )
-            snippet = "" if private else _terraform(policy, application, member)
+            snippet = "" if private else _terraform(policy, application, name, member)
             yield RightProblem(target=name.zone, sentence=sentence, warning=True, snippet=snippet)
 
 
-def _terraform(policy: Policy, application: Application, member: Member) -> str:
+def _terraform(policy: Policy, application: Application, name: DNSName, member: Member) -> str:
     """A health check that asks the member's target as the probe does."""
     entry = next(one for one in policy.fleet.clusters if one.name == member.value)
     probe, record = application.data_probe or entry.data_probe, member.records[0]
@@ -72,7 +72,7 @@ def _terraform(policy: Policy, application: Application, member: Member) -> str:
     }
     fields |= {"resource_path": probe.path} if kind != "TCP" else {}
     fields |= {"request_interval": 10, "failure_threshold": 3}
-    label = re.sub(r"\W", "_", f"check_{application.name}_{member.value}")
+    label = re.sub(r"\W", "_", f"check_{name.name}{member.value}")
     lines = (f"  {field:17} = {_hcl(value)}" for field, value in fields.items())
     return "\n".join(
         (

@@ -59,7 +59,7 @@ async def zone_verification(
     for row in found:
         row.pop("state")
         row |= {"drift": list(drift.get(row["zone"], ())), "drift_unknown": decided.unknown}
-        for item in row["servers"]:
+        for item in (*row["servers"], *row["resolvers"]):
             item["lag_s"] = lags.get((row["zone"], item["server"]))
     return found
 

@@ -10,7 +10,7 @@ from failover.controller.state.observed import zone_names
 from failover.controller.zone_checks import chosen_zones
 from failover.dnszones import open_zone
 from failover.dnszones.adapter import ZoneAdapter
-from failover.dnszones.http.listing import Listed, Listing, obstacles_of, routing_records
+from failover.dnszones.http.listing import Listed, Listing, obstacles_of, routing_records, with_names_of
 from failover.dnszones.http.provider_records import ProviderRecords
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.neighbours import delegation_of, owner_sentences
@@ -88,7 +88,7 @@ class _Survey:
 
     def __init__(self, policy: Policy, entry: Zone, listed: Listed, checks: Checks) -> None:
         self._policy, self._entry, self._listed, self._checks = policy, entry, listed, checks
-        self._apex, self._endpoints = absolute_name(entry.apex), endpoints_of(policy)
+        self._apex, self._endpoints = absolute_name(entry.apex), with_names_of(listed, endpoints_of(policy))
         self._values = {key: item.values for key, item in listed.items()}
         self._written = [
             (one, item.name) for item in policy.applications for one in item.dns if one.zone == entry.name
@@ -98,9 +98,15 @@ class _Survey:
         servers = {
             endpoint_key(value) for key, values in self._values.items() if key[1] == "NS" for value in values
         }
-        self._existing = sorted(
-            name for name in existing if endpoint_key(name) not in {*servers, *self._endpoints}
-        )
+        targets = {
+            endpoint_key(target)
+            for item in listed.values()
+            for one in item.routed
+            if one.identifier
+            for target in one.targets
+        }
+        own = {*servers, *endpoints_of(policy), *targets.intersection(self._endpoints)}
+        self._existing = sorted(name for name in existing if endpoint_key(name) not in own)
         self._proposed = [one for name in self._existing for one in self._proposals(name)]
         self._obstacles = {
             written: obstacles_of(
@@ -153,7 +159,7 @@ class _Survey:
 
     def _judge(self, name: DNSName, checks: Checks, *, written: bool) -> tuple[RecordSet | None, str]:
         """The record set as a run reads it, and why no run can change it."""
-        listing = Listing.of(with_only(self._policy, [name]), name.zone)
+        listing = Listing.of(with_only(self._policy, [name]), name.zone).through(self._listed)
         obstacle = self._obstacles[written].get(name.name, "")
         held = listing.record_set((name.name, name.record_type.value), self._listed, checks, obstacle)
         cname = self._listed.get((name.name, RecordType.CNAME.value))

@@ -18,10 +18,11 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
     fence, ours = state.fence(change.application), change.fence_after
     if fence is not None and (foreign := foreign_fence(fence, ours)):
         return FencedOff(f"{where}: {foreign}", target=change.zone)
-    if fence_text(fence) == ours.text:
+    actual = {item.key: item for item in state.record_sets}
+    made = all(_data_of(actual.get(item.after.key)) == _data_of(item.after) for item in change.changes)
+    if fence_text(fence) == ours.text and (made or fence_text(change.fence_before) != ours.text):
         return Conflict(f"{where}: the zone already has this change ({said})", target=change.zone)
     expected = {canonical_record_set(item.after).key: item.before for item in change.changes}
-    actual = {item.key: item for item in state.record_sets}
     different = sorted(
         label_of(*key) for key, before in expected.items() if _data_of(actual.get(key)) != _data_of(before)
     )

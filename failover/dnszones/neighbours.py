@@ -108,6 +108,9 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
         if key[1] != RecordType.CNAME:
             found += _other_families(key[0], managed, records, around)
             for owner, kind, text in bindings.get(key[0], ()):
+                if text.startswith(ALIAS):
+                    found.append(_left_behind(f"{owner} {kind}", (text,), around, "remove it"))
+                    continue
                 follows = owner == key[0] and kind == HTTPS and key[0] not in steered
                 binding = binding_of(text, key[0])
                 found += _bound(f"{owner} {kind}", binding, key, managed, around, follows)

@@ -21,7 +21,8 @@ class MemberRecord:
     """One record of a member as its owner wrote it: `weight` and `check` are the resting ones.
 
     `targets`: addresses, or the host name of an alias or a CNAME. `watched`: the provider itself notices when it fails, by a
-    health check or by the health of an alias's target. `region`: of a latency record.
+    health check or by the health of an alias's target. `region`: of a latency record. `deleted_check`: its resting
+    check, if that was deleted while the member was off.
     """
 
     record_type: str
@@ -32,6 +33,7 @@ class MemberRecord:
     check: str = ""
     watched: bool = False
     region: str = ""
+    deleted_check: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

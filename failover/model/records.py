@@ -1,7 +1,7 @@
 """DNS record sets, changes of them, the fence record that protects them, and the limits of each DNS provider."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import StrEnum
 from fractions import Fraction
@@ -206,6 +206,36 @@ class RecordChange:
 
     before: RecordSet | None
     after: RecordSet
+
+
+def with_owners_edits(change: RecordChange, found: RecordSet | None) -> RecordChange:
+    """The change of a steered name, with the weights that its owner has since given to members which stay on and untouched."""
+    before, after = change.before, change.after
+    if before is None or found is None or not after.steered or found.values != after.values:
+        return change
+    switched = {one.value for held in (before, after, found) for one in held.resting}
+    edited = {
+        index
+        for index, value in enumerate(after.values)
+        if value not in switched
+        and found.weights[index]
+        and 0 < before.weights[index] == after.weights[index]
+        and _unweighted(found.members[index]) == _unweighted(after.members[index])
+    }
+
+    def edit(held: RecordSet) -> RecordSet:
+        sources = [found if index in edited else held for index in range(len(held.values))]
+        return replace(
+            held,
+            weights=tuple(one.weights[index] for index, one in enumerate(sources)),
+            members=tuple(one.members[index] for index, one in enumerate(sources)),
+        )
+
+    return RecordChange(before=edit(before), after=edit(after))
+
+
+def _unweighted(member: Member) -> Member:
+    return replace(member, records=tuple(replace(one, weight=0) for one in member.records))
 
 
 def changes_members(change: RecordChange) -> str:

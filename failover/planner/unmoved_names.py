@@ -2,14 +2,22 @@
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
+from functools import partial
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.members import Member
 from failover.model.policy import Application
 from failover.model.records import RecordSet
+from failover.model.text import some
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
-from failover.planner.records.record_changes import clusters_behind, current_set, unwritable
+from failover.planner.records.record_changes import (
+    clusters_behind,
+    current_set,
+    unreadable_beside,
+    unwritable,
+    zone_unreadable,
+)
 
 API_REGIONS = {"route53": "us-east-1"}
 """The region without which a provider takes no changes."""
@@ -17,7 +25,7 @@ API_REGIONS = {"route53": "us-east-1"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnmovedName:
-    """`certain`: the name cannot be changed. Otherwise the provider's API may be lost with the clusters."""
+    """`certain`: its clients would not be served. Otherwise it is unknown."""
 
     application: ApplicationName
     sentence: str
@@ -29,14 +37,25 @@ def unmoved_names(
 ) -> Iterator[UnmovedName]:
     """`whole_region`: the loss takes at least one region, with all that a cloud runs there."""
     for application in fleet.policy.applications:
-        for name in application.dns:
+        for name in (one for one in application.dns if any(cluster in lost for cluster in one.clusters)):
+            found = partial(UnmovedName, application=application.name)
             if name.zone not in fleet.zones:
-                continue
-            if refusal := unwritable(fleet, application.name, name):
-                if any(cluster in lost for cluster in name.clusters):
-                    yield UnmovedName(application=application.name, sentence=refusal.sentence, certain=True)
+                if unreadable_beside(fleet, application, name) is None:
+                    yield found(sentence=zone_unreadable(application.name, name.zone).sentence, certain=False)
+            elif refusal := unwritable(fleet, application.name, name):
+                yield found(sentence=refusal.sentence, certain=True)
+            elif all(cluster in lost for cluster in name.clusters) and clusters_behind(fleet, name):
+                held = current_set(fleet, name)
+                others = [
+                    one.value
+                    for one in (held.members if held else ())
+                    if one.foreign and held and held.weight_of(one.value)
+                ]
+                rest = f", only {some(others)}, which no probe checks" if others else ""
+                sentence = f"without {some(name.clusters)}, {name.label} of {application.name} has no cluster left{rest}"
+                yield found(sentence=sentence, certain=not others)
             elif whole_region and (sentence := _without_api(fleet, application, name, lost)):
-                yield UnmovedName(application=application.name, sentence=sentence, certain=False)
+                yield found(sentence=sentence, certain=False)
 
 
 def _without_api(

@@ -75,7 +75,7 @@ def test_a_failback_shows_the_real_share_of_each_stage() -> None:
         answer = await controller.command({**DRAIN, "kind": "failback"})
         assert answer["refusals"] == []
         text = shown(answer)
-        assert "stage 1, then 33 % of clients are back: shop.example.test. A" in text
+        assert "stage 1, then 33 % of all clients are back there: shop.example.test. A" in text
         await fleet.stop()
 
     run_virtual(story())

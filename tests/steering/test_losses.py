@@ -1,5 +1,6 @@
 """Owners' records through a loss and a failback: the shipped controller and adapters, with the provider's API as the witness."""
 
+import asyncio
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -129,9 +130,9 @@ async def test_aliases_of_external_dns_with_a_standby(aws: Route53World | Minist
         assert await owner.of("Weight") == await owner.of("Weight", "AAAA") == {"north": 0, "south": 100}
         assert told.fleet.replicas(WEB)["south-1"] == (4, 4)
         (memory,) = [row for row in await owner.rows() if row["Name"] == f"_failover-resting.{NAME}"]
-        assert {"Value": '"v=1 member=north type=A resting-weight=100 set-weight=0"'} in memory[
-            "ResourceRecords"
-        ]
+        assert {
+            "Value": '"v=1 member=north type=A resting-weight=100 set-weight=0 cluster=north-1"'
+        } in memory["ResourceRecords"]
         await told.fail_back()
     assert await owner.rows() == before
 
@@ -287,3 +288,51 @@ async def test_a_drain_stops_nothing_while_route_53_falls_back_to_its_member(rou
             lambda: told.controller.context.runs[answer["run"]].state is RunState.DONE, seconds=WITHIN_S
         )
         assert told.fleet.replicas(WEB)[NORTH][0] == 0
+
+
+async def test_a_member_returns_after_its_owner_has_renamed_it_and_deleted_its_check(
+    route53: Route53World,
+) -> None:
+    owner = Owner(route53.zone)
+    check = await owner.check(Type="TCP", FullyQualifiedDomainName=host("north"), Port=443)
+    await owner.write(
+        [alias("north", Region="eu-west-1", HealthCheckId=check), alias("south", Region="us-east-1")]
+    )
+    async with story(steering(route53.zone, "north", "south"), north=2, south=2) as told:
+        await told.lose_north()
+        (off,) = [row for row in await owner.rows() if row.get("SetIdentifier") == "north"]
+        route53.fake.remove(off)
+        route53.fake.put({**off, "SetIdentifier": "ireland"})
+        del route53.fake.checks[check]
+        run = await told.fail_back()
+    assert await owner.of("HealthCheckId") == {"ireland": None, "south": None}
+    assert any(f"its own, {check}, was deleted" in note for note in run.plan.applications[0].notes)
+
+
+async def test_a_failback_goes_on_while_the_owner_edits_another_member(clouddns: CloudDNSWorld) -> None:
+    clouddns.fake.put(weighted_items(north=50, south=30) | {"ttl": 3})
+    policy = steering(clouddns.zone, "north", "south")
+    policy = replace(policy, applications=(replace(policy.applications[0], failback_steps=(50, 100)),))
+
+    def weights() -> list[float]:
+        return [one["weight"] for one in clouddns.fake.rows(NAME)[0]["routingPolicy"]["wrr"]["items"]]
+
+    async with story(policy, north=2, south=2) as told:
+        await told.lose_north()
+        returning = asyncio.create_task(told.fail_back())
+        await told.fleet.until(lambda: weights() == [25, 30], seconds=WITHIN_S)
+        clouddns.fake.put(weighted_items(north=25, south=31) | {"ttl": 3})
+        await returning
+    assert weights() == [50, 31]
+
+
+async def test_a_dead_primary_gives_way_to_a_secondary_that_is_no_cluster(route53: Route53World) -> None:
+    owner = Owner(route53.zone)
+    await owner.write([alias("north", Failover="PRIMARY"), alias("sorry", Failover="SECONDARY")])
+    before = await owner.rows()
+    policy = steering(route53.zone, "north", "south", clusters=(NORTH,))
+    async with story(policy, north=2, south=2) as told:
+        await told.lose_north()
+        assert route53.fake.shares(NAME) == {"sorry": 1}
+        await told.fail_back()
+    assert await owner.rows() == before

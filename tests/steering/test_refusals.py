@@ -218,3 +218,39 @@ async def test_a_member_that_route_53_does_not_watch_puts_the_loss_of_its_api_re
     north, south = survivability(snapshot, policy, [NORTH, replace(NORTH, name="south")]).outcomes
     assert [(one.certain, "Route 53's API" in one.sentence) for one in north.names] == [(False, True)]
     assert south.names == ()
+
+
+async def test_members_that_steer_names_for_each_others_clusters_are_refused(route53: Route53World) -> None:
+    route53.fake.put(*BOTH)
+    swapped = (("north-1", "south"), ("south-1", "north"))
+    await assert_refused(
+        steering(route53.zone, "north", "south", identifiers=swapped), "correct the set identifiers"
+    )
+
+
+async def test_a_member_may_lead_to_its_cluster_by_a_plain_record_of_the_zone(route53: Route53World) -> None:
+    for region in ("north", "south"):
+        own, member = (
+            alias(region, name=f"{region}.{NAME}"),
+            alias(region, target=f"{region}.{NAME}", Weight=1),
+        )
+        del own["SetIdentifier"]
+        member["AliasTarget"]["HostedZoneId"] = route53.zone.hosted_zone
+        route53.fake.put(own, member)
+    found, snapshot = await looked_at(steering(route53.zone, "north", "south"))
+    assert (found, snapshot.zones[0].record_sets[0].values) == ([], ("north-1", "south-1"))
+
+
+@pytest.mark.parametrize(("beside", "certain"), [((), True), ((alias("sorry", Weight=1),), False)])
+async def test_the_loss_of_a_names_only_cluster_is_not_survived(
+    route53: Route53World, beside: Sequence[Row], certain: bool
+) -> None:
+    route53.fake.put(BOTH[0], *beside)
+    policy = steering(route53.zone, "north")
+    _, snapshot = await looked_at(policy)
+    (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
+    assert [(one.certain, "has no cluster left" in one.sentence) for one in outcome.names] == [
+        (certain, True)
+    ]
+    (unread,) = survivability(replace(snapshot, zones=()), policy, [NORTH]).outcomes
+    assert [(one.certain, "could not be read" in one.sentence) for one in unread.names] == [(False, True)]

@@ -151,7 +151,7 @@ def _records(part: Row, steps: list[Row]) -> Iterator[str]:
     ]
     for number, step in enumerate(stages, 1):
         for change in step["changes"]:
-            share = f"stage {number}, then {step['traffic_percent']} % of clients are back"
+            share = f"stage {number}, then {step['traffic_percent']} % of all clients are back there"
             yield f"~ {share}: {record_change(change)} (TTL {change['after']['ttl']} s)"
     if not stages:
         for change in part["records"]:

@@ -81,7 +81,11 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
         promise = ", so its promise to survive a loss means nothing" if item["promised"] else ""
         render.paragraph(f"! {item['application']}: {workload(item['workload'])} runs in no cluster{promise}")
     if found["holds"]:
-        render.line("every promise of the policy holds")
+        all_well = all(item["survives"] for item in found["outcomes"])
+        render.line(
+            "every promise of the policy holds"
+            + ("" if all_well else "; it makes none (`survives`) for the other losses")
+        )
 
 
 def _capacity(outcomes: list[dict[str, Any]]) -> Iterator[str]:

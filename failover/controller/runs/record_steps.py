@@ -45,6 +45,7 @@ from failover.model.records import (
     Verification,
     ZoneChange,
     ZoneState,
+    with_owners_edits,
 )
 from failover.model.steps import ChangeRecordsStep
 
@@ -87,7 +88,7 @@ class RecordSteps:
         context, state = self._context, await self._read(run, step, zone)
         if state is None:
             return
-        intent = run.steps[step.id].intent
+        intent, step = run.steps[step.id].intent, _with_owners_edits(step, state)
         if settling and intent is not None:
             landed, note = _became(intent, step, state)
             if not landed and _is_last_word(run, step):
@@ -297,6 +298,7 @@ class RecordSteps:
         context, state = self._context, await self._read(run, step, zone)
         if state is None:
             return
+        step = _with_owners_edits(step, state)
         if stale := _stale(step, state):
             await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
         elif _as_intended(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
@@ -311,6 +313,7 @@ class RecordSteps:
         context, state = self._context, await self._read(run, step, zone)
         if state is None:
             return
+        step = _with_owners_edits(step, state)
         if not _as_intended(step, state):
             # Somebody edited the records: the step fails at its deadline.
             await context.ports.clock.sleep(VERIFY_EVERY_S)
@@ -324,6 +327,12 @@ def _completed(intent: Intent, effect: Effect) -> list[Entry]:
     """An acknowledged change is not done yet: it is verified next."""
     del intent, effect
     return []
+
+
+def _with_owners_edits(step: ChangeRecordsStep, state: ZoneState) -> ChangeRecordsStep:
+    return replace(
+        step, changes=tuple(with_owners_edits(one, state.find(*_key(one))) for one in step.changes)
+    )
 
 
 def _as_intended(step: ChangeRecordsStep, state: ZoneState) -> bool:

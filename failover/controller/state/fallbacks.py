@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from failover.controller.ports import Ports
 from failover.model.ids import ZoneName
 from failover.model.members import Fallback
-from failover.model.records import RecordSet
+from failover.model.policy import Policy
+from failover.model.records import RecordSet, ZoneState
 
 SHARED_S = 1.0
 """Steps that ask at nearly the same time share one answer."""
@@ -37,6 +38,19 @@ class Fallbacks:
             self._found[zone, held.name] = (now, held, tuple(one for one in found if one.name == held.name))
         self._last_seen |= {(zone, one.name, one.cluster): now for one in found if not one.unknown}
         return tuple(one for held in steered for one in self._found[zone, held.name][2])
+
+    async def watch(self, policy: Policy, state: ZoneState) -> None:
+        """Asks for the steered names of the policy in a zone, and forgets those that have left it."""
+        names = {
+            name.name
+            for one in policy.applications
+            for name in one.dns
+            if name.steered and name.zone == state.zone
+        }
+        self._found = {
+            key: one for key, one in self._found.items() if key[0] != state.zone or key[1] in names
+        }
+        await self.ask(state.zone, [held for held in state.record_sets if held.name in names])
 
     def known(self, zone: ZoneName, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
         """The certain ones of the latest answers, for members that these record sets still give no clients."""

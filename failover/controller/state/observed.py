@@ -287,7 +287,7 @@ class ObservedFleet:
             await self.read_zone(policy, name)
             await self._ask_servers(name)
             if (state := self.zones.get(name)) is not None:
-                await self.fallbacks.ask(name, state.record_sets)
+                await self.fallbacks.watch(policy, state)
             await self._ask_health(policy, name)
             await self._ports.clock.sleep(interval * self._ports.random.uniform(0.9, 1.1))
 

@@ -1,5 +1,7 @@
 """The rows of `status` about an application's DNS names: their values, and each cluster's share of the clients."""
 
+from dataclasses import replace
+
 from failover.controller.state.observed import ObservedFleet
 from failover.model.policy import Application
 from failover.model.snapshot import PreparedReplicas
@@ -31,7 +33,9 @@ def record_row(
             )
             for cluster in (application.clusters if found.steered else ())
         }
-        shares = found.shares(replicas)
+        shares = (
+            found.shares(replicas) or replace(found, weights=()).shares()
+        )  # weights that are all 0 count as equal
         row["shares"] = {value: round(100 * shares.get(value, 0)) for value in found.values}
         row["standbys"] = [value for value in found.values if found.is_standby(value)]
     return row

@@ -13,6 +13,7 @@ from failover.model.records import WIRE_TYPES, RecordSet, RecordType
 from failover.model.zones import DNSName
 
 Listed = Mapping[Key, ProviderRecords]
+HOPS_MAX = 2
 
 
 def routing_records(name: str, listed: Listed) -> list[RoutingRecord]:
@@ -46,6 +47,22 @@ def obstacles_of(names: Mapping[Key, DNSName], zone: Listed, apex: str) -> dict[
     return found
 
 
+def with_names_of(zone: Listed, endpoints: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
+    """The endpoints, and the zone's plain records that lead to one cluster, such as `eu.example.com`: members may name those."""
+    found = dict(endpoints)
+    plain = {
+        name
+        for name, _ in zone
+        if (records := routing_records(name, zone)) and not any(one.identifier for one in records)
+    }
+    for _ in range(HOPS_MAX):
+        for name in sorted(plain):
+            targets = (endpoint_key(target) for one in routing_records(name, zone) for target in one.targets)
+            if len(clusters := {one for target in targets for one in found.get(target, ())}) == 1:
+                found.setdefault(endpoint_key(name), tuple(clusters))
+    return found
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listing:
     """What the policy says of one zone's names. `others`: for a steered name that has left the policy."""
@@ -53,6 +70,8 @@ class Listing:
     others: Steering
     names: Mapping[Key, DNSName] = field(default_factory=dict)
     steerings: Mapping[str, Steering] = field(default_factory=dict)
+    endpoints: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Those of the policy, without the zone's names."""
 
     @classmethod
     def of(cls, policy: Policy, zone: str) -> "Listing":
@@ -61,6 +80,16 @@ class Listing:
             others=Steering(zone=zone, endpoints=endpoints_of(policy)),
             names={(name.name, name.record_type.value): name for name in names},
             steerings=steerings_of(policy, zone),
+            endpoints=endpoints_of(policy),
+        )
+
+    def through(self, zone: Listed) -> "Listing":
+        """The same, where members may also lead to a cluster by another name of this `zone`."""
+        endpoints = with_names_of(zone, self.endpoints) if self.steerings else self.endpoints
+        return replace(
+            self,
+            others=replace(self.others, endpoints=endpoints),
+            steerings={name: replace(one, endpoints=endpoints) for name, one in self.steerings.items()},
         )
 
     def record_set(self, key: Key, listed: Listed, checks: Checks, obstacle: str = "") -> RecordSet | None:

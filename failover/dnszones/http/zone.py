@@ -110,9 +110,9 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     def follow(self, policy: Policy) -> None:
         """Also follow its steered names."""
         super().follow(policy)
-        before, self._listing = self._listing, Listing.of(policy, self.name)
-        if before.names != self._listing.names:
-            self._obstacles_at = NEVER
+        listing = Listing.of(policy, self.name)
+        if (listing.names, listing.endpoints) != (self._listing.names, self._listing.endpoints):
+            self._listing, self._obstacles_at = listing, NEVER
 
     # -- the provider's part -------------------------------------------------------------------------------------------
 
@@ -321,7 +321,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         except MALFORMED as error:
             raise self._unreadable(repr(error)[:80]) from None
         self._obstacles = obstacles_of(self._listing.names, listed, self._apex.to_text())
-        self._obstacles_at = self._mono()
+        self._listing, self._obstacles_at = self._listing.through(listed), self._mono()
         return listed
 
     async def checks_of(self, records: Sequence[RoutingRecord]) -> Checks:

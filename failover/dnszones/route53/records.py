@@ -53,7 +53,9 @@ def records_of(key: Key, items: Sequence[Item], hosted_zone: str) -> ProviderRec
         tuple(int(one["Weight"]) for one in items if "Weight" in one),
     )
     if not routed and not values:
-        described = (f"alias of {items[0]['AliasTarget']['DNSName']}",) if "AliasTarget" in items[0] else ()
+        described = tuple(
+            f"alias of {one['AliasTarget']['DNSName']}" for one in items if "AliasTarget" in one
+        )
     return ProviderRecords(
         name=name,
         kind=kind,

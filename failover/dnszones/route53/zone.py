@@ -42,7 +42,7 @@ CHARACTERS_MAX = 32_000
 PAGE = 300
 """Records in one request of a listing."""
 PAGES_MAX = 200
-CHECKS_EVERY_S, CHECKS_AGAIN_S = 60.0, 1.0
+CHECKS_EVERY_S, CHECKS_WHILE_OFF_S, CHECKS_AGAIN_S = 60.0, 5.0, 1.0
 BY_CHECK = (Routing.LATENCY, Routing.FAILOVER)
 THROTTLED_MAX = 30
 """How often the creation of a health check may be refused because of the account's limits."""
@@ -184,6 +184,10 @@ class Route53Zone(ProviderZone):
         missing = (by_check and not known.off) or any(one.check not in ("", *known.every) for one in records)
         if missing and not (self._checks_error and known.every):
             self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_AGAIN_S)
+        elif urgent and any(
+            one.check in known.failing for one in records
+        ):  # the resting one may have been deleted
+            self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_WHILE_OFF_S)
         await self._read_checks(urgent=urgent)
         never = self._checks_read_at == NEVER
         self._checks_read = Checks(unknown=self._checks_error) if never else self._checks.for_steering()

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from failover.dnszones.steering.memory import Memory, parse_memory, unreadable
+from failover.dnszones.steering.memory import Line, line_of, parse_memory, unreadable
 from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
 from failover.model.members import Member, MemberRecord, Resting, Routing, Weight
 from failover.model.policy import Policy
@@ -83,7 +83,10 @@ def steered_set(
         if clusters or record.record_type == min(one.record_type for one in records):
             groups.setdefault(clusters[0] if clusters else _foreign_value(record), []).append(record)
     values = tuple(sorted(groups))
-    readings = {value: [_read(one, memory, checks) for one in groups[value]] for value in values}
+    readings = {
+        value: [_read(one, line_of(memory, one.key, value), checks) for one in groups[value]]
+        for value in values
+    }
     found = RecordSet(
         name=name,
         record_type=RecordType.STEERED,
@@ -142,8 +145,7 @@ def _foreign_value(record: RoutingRecord) -> str:
     )
 
 
-def _read(record: RoutingRecord, memory: Memory, checks: Checks) -> _Reading:
-    line = memory.get(record.key)
+def _read(record: RoutingRecord, line: Line | None, checks: Checks) -> _Reading:
     by_check = record.routing in (Routing.LATENCY, Routing.FAILOVER)
     off = by_check and record.check in checks.failing
     weight, check, overwritten = 0 if off else record.weight, record.check, line is not None
@@ -158,6 +160,8 @@ def _read(record: RoutingRecord, memory: Memory, checks: Checks) -> _Reading:
     forgotten = by_check and line is None and bool(check) and check == checks.off
     if forgotten:
         weight, check = 1, ""
+    deleted = check if check != record.check and not checks.unknown and check not in checks.every else ""
+    check = "" if deleted else check
     resting = MemberRecord(
         record_type=record.record_type,
         identifier=record.identifier,
@@ -167,6 +171,7 @@ def _read(record: RoutingRecord, memory: Memory, checks: Checks) -> _Reading:
         check=check,
         watched=bool(check) or record.watches_target,
         region=record.region,
+        deleted_check=deleted,
     )
     return _Reading(resting, now, remembered=line is not None or forgotten, overwritten=overwritten)
 
@@ -202,6 +207,13 @@ def _of_members(
     steering: Steering,
 ) -> Iterator[str]:
     """Members that do not match the clusters one to one."""
+    for record in records:
+        there = {one for target in record.targets for one in steering.endpoints.get(endpoint_key(target), ())}
+        if there and there.isdisjoint(named := owners[record.identifier]):
+            yield (
+                f"`steer` names member {record.identifier} for {named[0]}, but it leads to the endpoint of {min(there)}: "
+                "correct the set identifiers"
+            )
     for identifier, clusters in owners.items():
         if len(clusters) > 1:
             yield (

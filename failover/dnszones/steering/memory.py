@@ -1,6 +1,6 @@
 """The TXT record in which a zone remembers the resting weight or health check of each record that failover has changed.
 
-It has a line for each such record, for people to read: `v=1 member=north type=A resting-weight=50 set-weight=0`.
+It has a line for each such record, for people to read: `v=1 member=north type=A resting-weight=50 set-weight=0 cluster=north-1`.
 """
 
 import math
@@ -20,12 +20,16 @@ STRING_MAX = 255
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Line:
-    """One record's value as its owner wrote it (`resting`) and as failover set it: weights, or ids of health checks."""
+    """One record's value as its owner wrote it (`resting`) and as failover set it: weights, or ids of health checks.
+
+    `cluster`: of its member, by which the line is found after the owner has renamed the record or changed its addresses.
+    """
 
     record_type: str
     identifier: str
     resting: Weight | str
     set_to: Weight | str
+    cluster: str = ""
 
     @property
     def text(self) -> str:
@@ -34,6 +38,7 @@ class Line:
         member = quote(self.identifier, safe=":,")
         return (
             f"v=1 member={member} type={self.record_type} resting-{field}={resting} set-{field}={self.set_to}"
+            + (f" cluster={self.cluster}" if self.cluster else "")
         )
 
 
@@ -44,6 +49,12 @@ Memory: TypeAlias = Mapping[tuple[str, str], Line]
 def memory_key(name: str, record_type: str) -> tuple[str, str]:
     """The name and type of the TXT record that belongs to a record set."""
     return memory_name(name, record_type), "TXT"
+
+
+def line_of(memory: Memory, key: tuple[str, str], cluster: str) -> Line | None:
+    """The line of a member's record."""
+    by_cluster = (one for one in memory.values() if (one.record_type, one.cluster) == (key[0], cluster))
+    return memory.get(key) or next(by_cluster, None)
 
 
 def txt_values(lines: Iterable[Line]) -> tuple[str, ...]:
@@ -73,7 +84,11 @@ def _line(text: str) -> Line:
         else:
             resting, set_to = _weight(parts["resting-weight"]), _weight(parts["set-weight"])
         return Line(
-            record_type=parts["type"], identifier=unquote(parts["member"]), resting=resting, set_to=set_to
+            record_type=parts["type"],
+            identifier=unquote(parts["member"]),
+            resting=resting,
+            set_to=set_to,
+            cluster=parts.get("cluster", ""),
         )
     except (KeyError, ValueError):
         raise ValueError(text[:80]) from None

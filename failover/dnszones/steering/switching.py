@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from failover.dnszones.steering.memory import Line, Memory
+from failover.dnszones.steering.memory import Line, Memory, line_of
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.members import MemberRecord, Routing, Weight
 from failover.model.records import RecordSet
@@ -30,12 +30,12 @@ def switched(after: RecordSet, records: Sequence[RoutingRecord], memory: Memory,
             key = (own.record_type, own.identifier)
             if remembered is not None and remembered.overwritten:
                 found[key] = present[key]
-                lines += [memory[key]] if key in memory else []
+                lines += filter(None, [line_of(memory, key, member.value)])
             elif remembered is None:
                 found[key] = _with(present[key], own.weight, own.check)
             else:
                 line = _line(own, after, after.weight_of(member.value), off_check)
-                lines.append(line)
+                lines.append(replace(line, cluster=member.value))
                 found[key] = (
                     _with(present[key], own.weight, line.set_to)
                     if isinstance(line.set_to, str)

@@ -27,6 +27,7 @@ from failover.model.journal import (
 )
 from failover.model.permit import Permit
 from failover.model.reasons import Refusal
+from failover.model.records import with_owners_edits
 from failover.model.scratch_names import SCRATCH, is_scratch
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.zones import Zone
@@ -218,13 +219,16 @@ def _same(change: ScaleChange | RecordsChange | ObjectChange, step: object) -> b
         ) == (step.cluster, step.workload, step.field, step.after, step.autoscaler_max)
     if not isinstance(step, ChangeRecordsStep):
         return False
-    planned = {item.after.key: item.after for item in step.changes}
+    planned = {item.after.key: item for item in step.changes}
     return (
         (change.change.zone, change.change.application) == (step.zone, step.application)
         and bool(change.change.changes)
         and all(
             item.after.key in planned
-            and (item.after == planned[item.after.key] or item.after.same_data(item.before))
+            and (
+                item.after == with_owners_edits(planned[item.after.key], item.before).after
+                or item.after.same_data(item.before)
+            )
             for item in change.change.changes
         )
     )

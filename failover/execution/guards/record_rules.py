@@ -151,9 +151,9 @@ def _values(
         yield refuse("never-empty", f"{what} would hold {len(after)} values")
     for value in sorted(after - before):
         owners = _owners(value, kind, situation)
-        if not owners:
+        if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched
             yield refuse("unknown-endpoint", f"{value} in {what} is not the endpoint of any cluster")
-        elif all(_gone(entry, situation) for entry in owners):
+        elif owners and all(_gone(entry, situation) for entry in owners):
             names = ", ".join(entry.name for entry in owners)
             yield refuse("dead-endpoint", f"{value} in {what} belongs to {names}, which no longer serves")
     leaving = [entry for value in before - after for entry in _owners(value, kind, situation)]

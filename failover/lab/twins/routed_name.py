@@ -15,7 +15,6 @@ from failover.model.records import RecordChange, RecordSet
 
 OFF_CHECK = "always-fails"
 """The health check that `dns prepare` has created."""
-CHECKS = Checks(off=OFF_CHECK, failing=frozenset({OFF_CHECK}))
 
 Health = Callable[[RoutingRecord], bool]
 """Whether the provider finds a record's target healthy."""
@@ -36,7 +35,10 @@ class RoutedName:
 
     def read(self, steering: Steering) -> RecordSet:
         """The record set that an adapter makes of it."""
-        return steered_set(self.name, self.records, self.remembered, steering, CHECKS)
+        resting = (str(line.resting) for line in parse_memory(self.remembered).values())
+        every = frozenset({OFF_CHECK, *resting, *(one.check for one in self.records)})
+        checks = Checks(every=every, off=OFF_CHECK, failing=frozenset({OFF_CHECK}))
+        return steered_set(self.name, self.records, self.remembered, steering, checks)
 
     def changed(self, change: RecordChange) -> "RoutedName | None":
         """The name after a change; None unless every member, weight, check and TXT line is as the change has read it."""

@@ -53,6 +53,7 @@ def of_name(
     if refusal := unwritable(fleet, application.name, name):
         command = f"failover dns discover {name.zone}"
         yield one.difference("name-unwritable", refusal.sentence, command)
+        current = current or frozenset(held.values if held else ())  # weights that are all 0 count as equal
         yield from (replace(found, command=command) for found in _dead_address(one, current, current))
     elif held is None:
         key = (name.zone, application.name, absolute_name(name.name), name.record_type.value)

@@ -12,6 +12,7 @@ from failover.planner.intended.names import is_known
 from failover.planner.intended.replicas import Account, wiped
 from failover.planner.losses import Targets, asked_by, candidates, is_single_writer
 from failover.planner.placement.free_capacity import FreeCapacity
+from failover.planner.records.record_changes import current_set
 from failover.planner.together.groups import group_by_workload, runs_in_each, wanted
 from failover.planner.together.torn import Torn, torn_clusters
 
@@ -22,7 +23,19 @@ def is_counted(fleet: FleetView, application: Application, workload: Workload, a
         (rule.cluster, application.name) in fleet.snapshot.away
         if rule.cluster in account.absent
         else is_known(fleet, application, rule.cluster)
+        and not _is_returning(fleet, application, rule.cluster)
         for rule in workload.placement
+    )
+
+
+def _is_returning(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Whether a failback has given the cluster replicas, and not yet all of its clients."""
+    held = (current_set(fleet, name) for name in application.dns)
+    return (cluster, application.name) in fleet.snapshot.away and any(
+        cluster in fleet.owners.get((one.record_type, rest.value), ())
+        for one in held
+        if one
+        for rest in one.resting
     )
 
 

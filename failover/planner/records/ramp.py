@@ -219,6 +219,12 @@ def _switching_notes(fleet: FleetView, application: Application, way: _RecordRam
         )
     if way.stages and held.steered:
         notes.append(shares_sentence(fleet, application, way.stages[-1]))
+    notes += [
+        f"{member.value} returns to {held.label} without a health check: its own, {one.deleted_check}, was deleted. Attach another"
+        for member in held.members
+        for one in member.records
+        if one.deleted_check and member.value in way.home
+    ]
     own = cluster_values(fleet, held)
     return notes + [
         f"{value} is a standby in {held.label}, so no clients return to it"

@@ -97,7 +97,7 @@ def plan_traffic(
             if is_served(fleet, name, value, serves)
             and (value in had or is_served(fleet, name, value, takes_traffic))
         }
-        if not answering and values_of(name, after) != had:
+        if not answering and values_of(name, after) != had and not _falls_to_foreign(fleet, after):
             stuck[_nobody_left(application.name, name, before, values_of(name, after))] = None
             continue
         served |= answering
@@ -105,7 +105,8 @@ def plan_traffic(
         if after.steered:
             notes[shares_sentence(fleet, application, after)] = None
     if stuck and (not changes or not fleet.unplanned):
-        return Traffic(notes=tuple(notes), refusal=next(iter(stuck)))
+        first, *others = stuck
+        return Traffic(notes=(*notes, *(one.sentence for one in others)), refusal=first)
     return Traffic(
         changes=tuple(changes),
         served=frozenset(served),
@@ -116,6 +117,12 @@ def plan_traffic(
             default=Fraction(0),
         ),
     )
+
+
+def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
+    """Whether dead members give way to one that leads to no cluster, such as a static page: it may serve, and they do not."""
+    dead = fleet.unplanned and all(fleet.kind(cluster).no_longer_serves for cluster in fleet.sources)
+    return dead and any(one.foreign and one.value in after.answered for one in after.members)
 
 
 def _moves_clients(change: RecordChange) -> bool:
