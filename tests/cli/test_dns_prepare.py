@@ -170,6 +170,15 @@ async def test_weighted_members_need_no_check(
     assert aws.fake.checks == {}
 
 
+async def test_a_steered_name_is_verified_at_name_servers_and_resolvers(
+    aws: Route53World, folder_of: Callable[..., ZoneFolder]
+) -> None:
+    aws.fake.put(alias("north", Weight=1), alias("south", Weight=0))
+    folder = folder_of(replace(aws.zone, resolvers=aws.zone.authoritative[:1]))
+    folder.publish(STEERED)
+    assert (await folder.run("dns verify public")).count("as the primary") == 3
+
+
 async def test_another_provider_needs_none(
     google: CloudDNSWorld, folder_of: Callable[..., ZoneFolder]
 ) -> None:

@@ -61,6 +61,7 @@ def _fleet() -> Row:
 def _zone(zone: Zone) -> Row:
     servers = [{"address": one.address, "port": one.port} for one in zone.authoritative]
     spec: Row = {"apex": zone.apex, "provider": zone.provider, "authoritative": servers, "timeout": "5s"}
+    spec["resolvers"] = [{"address": one.address, "port": one.port} for one in zone.resolvers]
     if zone.provider == "rfc2136":
         return spec | {"primary": dict(servers[0]), "tsigKeyFile": zone.tsig_key_file}
     spec |= {"credentialsFile": zone.credentials_file, "endpoint": zone.endpoint, "requestsPerSecond": 1000}
