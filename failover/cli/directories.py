@@ -11,7 +11,7 @@ from failover.store.reader import open_reader
 from failover.store.schema import CONFINEMENT_FILE
 
 if TYPE_CHECKING:
-    from failover.cli.client_file import ClientContext
+    from failover.cli.client.client_file import ClientContext
     from failover.model.ports import StoreReader
 
 STATE_VARIABLE = "FAILOVER_STATE"
@@ -46,8 +46,8 @@ class Place:
         """`patient`: a remote one waits for a new leader. Raises NoStore."""
         if self.remote is None:
             return open_reader(self.state)
-        from failover.cli.remote import remote_of
-        from failover.cli.remote_reader import RemoteReader
+        from failover.cli.client.remote import remote_of
+        from failover.cli.client.remote_reader import RemoteReader
 
         return RemoteReader(remote_of(self.remote), patient=patient)
 
@@ -79,7 +79,7 @@ def chosen_context() -> "ClientContext | None":
     default = default_client_file()
     if not files and not name and (os.environ.get(STATE_VARIABLE) or not os.path.exists(default)):  # noqa: PTH110 - it never raises
         return None
-    from failover.cli.client_file import read_context
+    from failover.cli.client.client_file import read_context
 
     return read_context(files or [default], name)
 

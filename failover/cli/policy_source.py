@@ -6,7 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -93,7 +93,7 @@ def written_policy(place: Place, **options: Any) -> "LoadResult":
 def _is_admin(place: Place) -> bool:
     if place.remote is None:
         return True
-    from failover.cli.remote import remote_of
+    from failover.cli.client.remote import remote_of
 
     return remote_of(place.remote).hello["role"] == "admin"
 

@@ -4,7 +4,7 @@ from collections.abc import Collection
 from pathlib import Path
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import InForce, fetch_policy, written_policy

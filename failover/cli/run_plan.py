@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import policy_of, secrets_for
@@ -52,7 +52,7 @@ def confirm(
         )
     bare = name.rpartition("/")[2]
     if place.remote is not None:
-        from failover.cli.remote import remote_of
+        from failover.cli.client.remote import remote_of
 
         what += f" in fleet {one_line(remote_of(place.remote).hello['fleet'])}"
     sys.stderr.write(f"\nType {bare} to {what}, anything else to stop: ")
@@ -144,7 +144,7 @@ def _carry_out(
     # A command that waits for its person's answer holds up no other.
     answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
     if grant_by and answer.get("missing_rights"):
-        from failover.cli.grant import make_grants, plan_grants, show_grants
+        from failover.cli.membership.grant import make_grants, plan_grants, show_grants
 
         grants = plan_grants(place, answer, grant_by, previous=request["previous"])
         show_grants(grants, answer["notes"], output)

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client import Unreachable, ask_controller, command
+from failover.cli.client.remote import Remote
+from failover.cli.client.sending import Unreachable, ask_controller, command
 from failover.cli.directories import Place, actor
 from failover.cli.exit_codes import Stop
-from failover.cli.remote import Remote
 from failover.cli.run_plan import confirm
 from failover.controller.clock import SystemClock
 from failover.controller.state.operator_state import PEOPLE_KEY, People

@@ -10,7 +10,7 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes, render
-from failover.cli.client_file import address_problem
+from failover.cli.client.client_file import address_problem
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.model.user import Role, User

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, TypeVar
 
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.policy_source import policy_of
 from failover.model.api import Route

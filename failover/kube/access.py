@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from failover.kube.transport import Transport
+from failover.kube.connection.transport import Transport
 from failover.model.rbac import Delegation, Right, Rule, rules_of
 
 REVIEWS = "/apis/authorization.k8s.io/v1"

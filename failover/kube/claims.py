@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from failover.kube.connection.responses import NoSuchPath
+from failover.kube.connection.transport import Transport
 from failover.kube.questions import Questions
-from failover.kube.responses import NoSuchPath
-from failover.kube.transport import Transport
 from failover.model.errors import NotFound
 from failover.model.inventory import WorkloadState
 from failover.model.ports import Clock

@@ -15,7 +15,8 @@ from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import StatusReader, read_readiness
 from failover.kube.apply.removal import ObjectRemover
 from failover.kube.claims import Claims
-from failover.kube.config import ClusterConfig
+from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.transport import Connection, Transport
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE, FENCE_PATH, epoch_of
 from failover.kube.follower import Follower
 from failover.kube.inventory import assemble
@@ -25,7 +26,6 @@ from failover.kube.rights import FenceProof, check_rights, prove_fence
 from failover.kube.scheduling import NodePools
 from failover.kube.stream import NEVER
 from failover.kube.template_shapes import PodTemplate
-from failover.kube.transport import Connection, Transport
 from failover.kube.watching import WorkloadWatches
 from failover.model.errors import (
     Conflict,

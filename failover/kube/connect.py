@@ -36,7 +36,7 @@ def open_clusters(
     just being rewritten does not cost a working client.
     """
     from failover.kube.cluster import KubeCluster
-    from failover.kube.kubeconfig import read_config
+    from failover.kube.connection.kubeconfig import read_config
 
     found: dict[ClusterName, KubeCluster] = {}
     problems: dict[ClusterName, str] = {}
@@ -64,7 +64,7 @@ def access_warnings(
     """What is wrong with clusters that are open: an old kubeconfig in use, credentials that end soon, one API server under
     two names.
     """
-    from failover.kube.credentials import lifetimes
+    from failover.kube.connection.credentials import lifetimes
 
     places = defaultdict(list)
     for name, cluster in clusters.items():

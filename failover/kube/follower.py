@@ -7,12 +7,12 @@ from random import SystemRandom
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from failover.kube.connection.responses import Forbidden
+from failover.kube.connection.transport import Transport
 from failover.kube.inventory import Tables
 from failover.kube.reader import Reader
-from failover.kube.responses import Forbidden
 from failover.kube.stream import NEVER, SHORT_WATCH_S, Stream
 from failover.kube.tables import NodeTable, PodTable, TooManyPods
-from failover.kube.transport import Transport
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
 from failover.model.inventory import missing_right
 from failover.model.policy import WorkloadRef

@@ -4,12 +4,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from failover.kube.connection.responses import Forbidden, NoAnswer
 from failover.kube.new_replicas import Surroundings
 from failover.kube.nodes import free_nodes
 from failover.kube.objects import workload_state
 from failover.kube.pods import PodsSeen
 from failover.kube.quotas import QUOTAS_PATH, Quotas
-from failover.kube.responses import Forbidden, NoAnswer
 from failover.kube.scheduling import NodePools
 from failover.kube.services import Service
 from failover.kube.tables import NodeTable, PodTable

@@ -13,15 +13,15 @@ import yaml
 from msgspec import json
 
 from failover.kube.apply.discovery import Discovery
-from failover.kube.config import ClusterConfig
+from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.files import load
+from failover.kube.connection.kubeconfig import read_config
+from failover.kube.connection.responses import MissingRight
+from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
-from failover.kube.files import load
-from failover.kube.kubeconfig import read_config
 from failover.kube.rbac import ACCOUNT, own_namespace, role
 from failover.kube.reader import RAW, Reader
 from failover.kube.responder import RESPONDER, responder_objects, wait_until_ready
-from failover.kube.responses import MissingRight
-from failover.kube.transport import Transport
 from failover.model.codec import digest
 from failover.model.errors import NotFound, Rejected, TargetError, Unavailable
 from failover.model.policy import ClusterAccess

@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Mapping
 
-from failover.kube.responses import Forbidden, NoAnswer
+from failover.kube.connection.responses import Forbidden, NoAnswer
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
 
 Ask = Callable[[], Awaitable[None]]

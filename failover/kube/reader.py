@@ -9,6 +9,13 @@ from urllib.parse import quote
 
 from msgspec import Raw, json
 
+from failover.kube.connection.responses import (
+    AnswerTooLarge,
+    Forbidden,
+    ListExpired,
+    NoSuchPath,
+)
+from failover.kube.connection.transport import READ_TIMEOUT_S, Transport
 from failover.kube.fence import FENCE_PATH, epoch_of
 from failover.kube.inventory import Answers, Extras, Group, Item, Tables, state_of
 from failover.kube.nodes import cpu_in_use
@@ -16,17 +23,10 @@ from failover.kube.objects import autoscaler_path, list_path, object_path
 from failover.kube.pages import Page, PageDecoder, in_turn
 from failover.kube.questions import Ask, Questions, concerns_all
 from failover.kube.quotas import LIMIT_RANGES_PATH, QUOTAS_PATH, Quotas
-from failover.kube.responses import (
-    AnswerTooLarge,
-    Forbidden,
-    ListExpired,
-    NoSuchPath,
-)
 from failover.kube.services import Service, services_path
 from failover.kube.shapes import Named, NodeMetrics
 from failover.kube.tables import NodeTable, PodTable, Table
 from failover.kube.template_shapes import LimitRange, ResourceQuota
-from failover.kube.transport import READ_TIMEOUT_S, Transport
 from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.inventory import WorkloadState
 from failover.model.policy import WorkloadRef

@@ -3,8 +3,8 @@
 import asyncio
 from typing import Any
 
+from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
-from failover.kube.transport import Transport
 from failover.model.errors import LocalFault
 from failover.model.ports import Clock
 from failover.model.text import one_line

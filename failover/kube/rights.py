@@ -4,11 +4,11 @@ from collections.abc import Iterable, Sequence
 from enum import StrEnum
 
 from failover.kube.access import Access, in_words, words_of
+from failover.kube.connection.responses import FenceUnreadable
+from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.kube.objects import PLURALS, autoscaler_path, object_path
 from failover.kube.reader import Reader
-from failover.kube.responses import FenceUnreadable
-from failover.kube.transport import Transport
 from failover.model.errors import Conflict, FencedOff, TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import RightProblem, WorkloadState

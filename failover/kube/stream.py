@@ -11,12 +11,12 @@ from typing import Any, Generic, TypeVar
 
 from msgspec import Raw, Struct, json
 
+from failover.kube.connection.responses import ListExpired
+from failover.kube.connection.transport import Transport
 from failover.kube.pages import version_in
 from failover.kube.reader import METADATA_ONLY, RAW, Reader
-from failover.kube.responses import ListExpired
 from failover.kube.shapes import Identified, Identity
 from failover.kube.tables import Table, differences
-from failover.kube.transport import Transport
 from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ports import Clock
 

@@ -6,11 +6,11 @@ import json
 from contextlib import suppress
 from typing import Any
 
-from failover.kube.config import ClusterConfig
+from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
 from failover.kube.owner import ACCOUNT_PATH, TOKEN, TOKEN_SECRET, OwnedCluster
 from failover.kube.rbac import ACCOUNT
-from failover.kube.transport import Transport
 from failover.model.errors import LocalFault, TargetError
 
 TOKEN_WITHIN_S = 10.0

@@ -6,10 +6,10 @@ from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 
+from failover.kube.connection.transport import Transport
 from failover.kube.objects import list_path
 from failover.kube.pages import version_in
 from failover.kube.stream import events
-from failover.kube.transport import Transport
 from failover.model.errors import TargetError
 from failover.model.inventory import WorkloadState
 from failover.model.ports import Clock

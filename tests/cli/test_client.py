@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from failover.cli import client
-from failover.cli.client import SOCKET_NAME, Unreachable, ask_controller
+from failover.cli.client import sending
+from failover.cli.client.sending import SOCKET_NAME, Unreachable, ask_controller
 
 PINGS = 4
 
@@ -21,8 +21,8 @@ PINGS = 4
 @pytest.fixture(autouse=True)
 def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """The same waits, only shorter."""
-    monkeypatch.setattr(client, "FIRST_BYTE_S", 0.5)
-    monkeypatch.setattr(client, "PATIENCE_S", 0.05)
+    monkeypatch.setattr(sending, "FIRST_BYTE_S", 0.5)
+    monkeypatch.setattr(sending, "PATIENCE_S", 0.05)
 
 
 class Controller(HTTPServer):
@@ -100,7 +100,7 @@ def test_one_that_has_only_just_taken_the_lease_is_waited_for(
             later.enter_context(a_controller(tmp_path))
             return {"released": False, "gone": False, "expires_wall": time.time() + 60}
 
-        monkeypatch.setattr(client, "_leader_of", leader)
+        monkeypatch.setattr(sending, "_leader_of", leader)
         assert ask_controller(tmp_path, {"verb": "pause"}) == {"did": "pause"}
 
 

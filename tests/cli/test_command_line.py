@@ -94,7 +94,7 @@ def test_nothing_on_the_path_of_status_imports_an_sdk(tmp_path: Path) -> None:
             "typer",
             "rich",
         ),
-        *("http.client", "asyncio", "ssl", "failover.cli.client", "failover.controller"),
+        *("http.client", "asyncio", "ssl", "failover.cli.client.sending", "failover.controller"),
     }
     code = (
         "import sys\n"

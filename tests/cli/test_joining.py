@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 import yaml
 
-from failover.cli.cluster_endpoint import private_ranges
-from failover.cli.cluster_probe import request_probe
-from failover.cli.first_policies import application_text
-from failover.cli.member_files import document_text
+from failover.cli.membership.endpoint import private_ranges
+from failover.cli.membership.files import document_text
+from failover.cli.membership.first_policies import application_text
+from failover.cli.membership.probe import request_probe
 from failover.kube.growth import GUESS, Growth
 from failover.kube.owner import WayIn
 from failover.kube.survey import Running

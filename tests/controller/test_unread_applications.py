@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.controller.watches.object_watch import ALL_EVERY_S, read_objects
-from failover.kube.responses import MissingRight, NoAnswer
+from failover.kube.connection.responses import MissingRight, NoAnswer
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, missing_right

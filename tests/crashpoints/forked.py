@@ -15,7 +15,7 @@ from typing import Any
 
 _PRELOAD = [
     "failover.cli.main",
-    "failover.cli.client",
+    "failover.cli.client.sending",
     "failover.cli.commands.move",
     "failover.cli.controller_process",
     "failover.controller.app",

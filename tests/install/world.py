@@ -13,8 +13,8 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-from failover.cli.client_file import read_context
-from failover.cli.remote import Remote
+from failover.cli.client.client_file import read_context
+from failover.cli.client.remote import Remote
 from tests.install.containers import ROOT, Image
 from tests.install.kubelet import CONTROLLERS, Kubelet
 from tests.servers import conda

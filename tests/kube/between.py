@@ -14,7 +14,7 @@ from aiohttp import web
 
 from failover.controller.clock import SystemClock
 from failover.kube.cluster import KubeCluster
-from failover.kube.config import ClusterConfig
+from failover.kube.connection.config import ClusterConfig
 from failover.lab.certificates import write_certificates
 from failover.model.ids import ClusterName
 

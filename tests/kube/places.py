@@ -10,7 +10,7 @@ import yaml
 
 from failover.controller.clock import SystemClock
 from failover.kube.cluster import MERGE, KubeCluster
-from failover.kube.kubeconfig import read_config
+from failover.kube.connection.kubeconfig import read_config
 from failover.kube.objects import autoscaler_path, object_path
 from failover.kube.rbac import fence_policy, manifest
 from failover.lab.certificates import write_certificates

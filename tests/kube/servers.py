@@ -16,7 +16,7 @@ from aiohttp import web
 
 from failover.controller.clock import SystemClock
 from failover.kube.cluster import KubeCluster
-from failover.kube.kubeconfig import read_config
+from failover.kube.connection.kubeconfig import read_config
 from failover.model.ids import ClusterName
 from failover.model.policy import ClusterAccess
 from tests.probes.servers import HOST, Authority

@@ -11,7 +11,8 @@ import pytest
 import yaml
 
 from failover.controller.clock import SystemClock
-from failover.kube import access_warnings, files, open_clusters
+from failover.kube import access_warnings, open_clusters
+from failover.kube.connection import files
 from failover.model.policy import Policy
 from failover.policy import load
 from tests.kube.servers import client_certificate

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 import yaml
 
-from failover.kube.config import ClusterConfig
-from failover.kube.kubeconfig import read_config
+from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.kubeconfig import read_config
 from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
 

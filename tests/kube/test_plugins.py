@@ -10,10 +10,10 @@ import pytest
 import trustme
 
 from failover.controller.clock import SystemClock
-from failover.kube import plugins
-from failover.kube.config import ClusterConfig, ExecPlugin
-from failover.kube.credentials import Credentials
-from failover.kube.plugins import last_words, run_plugin
+from failover.kube.connection import plugins
+from failover.kube.connection.config import ClusterConfig, ExecPlugin
+from failover.kube.connection.credentials import Credentials
+from failover.kube.connection.plugins import last_words, run_plugin
 from failover.model.errors import LocalFault
 from failover.model.time import Now
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.kube.proxies import proxy_from_environment
+from failover.kube.connection.proxies import proxy_from_environment
 from failover.model.errors import LocalFault, TargetError, Unavailable
 from tests.kube.servers import Script, open_cluster, write_kubeconfig
 from tests.probes.servers import closed_port, raw

@@ -7,8 +7,14 @@ import json
 
 import pytest
 
+from failover.kube.connection.responses import (
+    FenceUnreadable,
+    Forbidden,
+    MissingRight,
+    Undecided,
+    error_of_response,
+)
 from failover.kube.fence import FENCE_NAME, NEWER_EPOCH, NO_EPOCH
-from failover.kube.responses import FenceUnreadable, Forbidden, MissingRight, Undecided, error_of_response
 from failover.model.errors import FencedOff, LocalFault, Rejected, TargetError, Unavailable
 
 WEB = 'deployments.apps "web" is forbidden: '

@@ -19,8 +19,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import failover
-from failover.kube.config import ExecPlugin
-from failover.kube.plugins import environment_for
+from failover.kube.connection.config import ExecPlugin
+from failover.kube.connection.plugins import environment_for
 
 from . import doors
 

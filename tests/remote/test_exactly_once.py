@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from failover.cli.client_file import read_context
+from failover.cli.client.client_file import read_context
+from failover.cli.client.remote import Remote
 from failover.cli.exit_codes import Stop
-from failover.cli.remote import Remote
 from failover.lab.truth import answers
 from failover.model import api
 from failover.store.reader import open_reader

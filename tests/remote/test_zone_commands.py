@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from failover.cli import exit_codes as exits
-from failover.cli import remote
+from failover.cli.client import remote
 from failover.cli.exit_codes import Stop
 from failover.model import api
 from tests.remote.laptops import Laptop

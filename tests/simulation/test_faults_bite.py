@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover.kube import transport
+from failover.kube.connection import transport
 from failover.lab.simulation import simulated_ports
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.fleet import SHAPES, WEB, ZONE

@@ -36,7 +36,7 @@ def _with_target(route: api.Route[api.OnTarget]) -> Callable[..., None]:
 def _send(
     route: api.Route[api.OnTarget], target: str, reason: str, place: Place, *, identity: bool = False
 ) -> None:
-    from failover.cli.client import command
+    from failover.cli.client.sending import command
 
     answer = command(place, route, api.OnTarget(target=target, reason=reason, identity=identity))
     for warning in answer.get("warnings", ()):

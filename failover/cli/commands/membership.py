@@ -33,8 +33,8 @@ def init(
     policies: Policies = None,
 ) -> None:
     """Make the first policies of a fleet, and these clusters its members. Finds out what it can, and asks nothing."""
-    from failover.cli.first_policies import init as make
-    from failover.cli.member_rights import Joining
+    from failover.cli.membership.first_policies import init as make
+    from failover.cli.membership.rights import Joining
 
     wanted = Joining(kubeconfig=own_kubeconfig(kubeconfig), region=region, namespaces=namespaces)
     make(local_place(state, policies), context, wanted, fleet=fleet, example=example)
@@ -80,8 +80,8 @@ def join(
     policies: Policies = None,
 ) -> None:
     """Make clusters members of the fleet, with your own rights: grants failover what it needs there, and writes their policy."""
-    from failover.cli.member_rights import Joining
-    from failover.cli.membership import join as join_all
+    from failover.cli.membership.joining import join as join_all
+    from failover.cli.membership.rights import Joining
 
     wanted = Joining(
         kubeconfig=own_kubeconfig(kubeconfig),
@@ -116,8 +116,8 @@ def unjoin(
     policies: Policies = None,
 ) -> None:
     """Take a cluster out of the fleet. Its workloads keep running, unless you say `--cascade`. Exit with 4 while something still needs it."""
-    from failover.cli.departure import Leaving
-    from failover.cli.departure import unjoin as let_go
+    from failover.cli.membership.departure import Leaving
+    from failover.cli.membership.departure import unjoin as let_go
 
     wanted = Leaving(
         gone=gone,

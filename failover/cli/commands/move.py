@@ -118,7 +118,7 @@ def apply(
     take_over: TakeOver = False,
 ) -> None:
     """Carry out a plan that `failover plan --out` saved, if all that it assumes still holds."""
-    from failover.cli.client import command
+    from failover.cli.client.sending import command
     from failover.cli.planfile import read_plan
     from failover.cli.run_plan import confirm, finish
     from failover.cli.views.plan import domain_of, show_plan
@@ -203,7 +203,7 @@ def approve(
 
 
 def _act_on_run(route: api.Route[Q], request: Q, place: Place, *, wait: bool) -> None:
-    from failover.cli.client import command
+    from failover.cli.client.sending import command
     from failover.cli.run_plan import finish
     from failover.cli.views.history import journal_head
 

@@ -9,10 +9,10 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes, render
-from failover.cli.client_file import ClientContext, read_client_file, read_context
+from failover.cli.client.client_file import ClientContext, read_client_file, read_context
 from failover.cli.directories import CONFIG_VARIABLE, default_client_file
 from failover.cli.exit_codes import Stop
-from failover.cli.member_files import write_private, write_whole
+from failover.cli.membership.files import write_private, write_whole
 from failover.model.policy import Policy
 from failover.policy.fields import NAME_PATTERN
 from failover.shipped import SYSTEMD

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from failover.authority import Authority, new_authority, pem_of, pem_of_key
-from failover.cli.member_files import write_private
+from failover.cli.membership.files import write_private
 from failover.model.errors import LocalFault
 from failover.secret_files import read_private_file
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install.site import CORE, Site
-from failover.kube.files import Entry, load
+from failover.kube.connection.files import Entry, load
 from failover.model.policy import Policy
 from failover.policy.confinement import named_files
 from failover.policy.path_lists import files_of

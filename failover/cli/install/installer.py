@@ -11,8 +11,9 @@ from pathlib import Path
 import yaml
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
-from failover.cli.client_file import ClientContext
+from failover.cli.client.client_file import ClientContext
+from failover.cli.client.remote import Remote
+from failover.cli.client.sending import command
 from failover.cli.directories import STATE_VARIABLE, Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install import access, checks, files, first_store, policy_edits
@@ -26,10 +27,9 @@ from failover.cli.install.site import CORE, Site, host_and_port
 from failover.cli.install.survey import Layout, context_of, obstacles, survey
 from failover.cli.install.values import choose_values, read_addresses
 from failover.cli.install.waiting import until
-from failover.cli.member_files import write_private
+from failover.cli.membership.files import write_private
 from failover.cli.policy_source import fetch_policy
 from failover.cli.pushing import both_policies
-from failover.cli.remote import Remote
 from failover.cli.run_plan import confirm
 from failover.cli.views.policy_diff import changes_between, show_changes
 from failover.cli.views.status import status

@@ -12,7 +12,7 @@ from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install.site import CORE, OURS, PART_LABEL, Data, Site
 from failover.cli.install.waiting import until
-from failover.kube.responses import Forbidden
+from failover.kube.connection.responses import Forbidden
 from failover.model.errors import Rejected, TargetError
 from failover.model.text import one_line
 from failover.rendering import releases

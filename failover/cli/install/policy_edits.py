@@ -16,7 +16,7 @@ from failover.cli.install.credentials import Credentials
 from failover.cli.install.options import Installing
 from failover.cli.install.site import Data
 from failover.cli.install.survey import Layout
-from failover.cli.member_files import write_whole
+from failover.cli.membership.files import write_whole
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, documents_by_name
 from failover.policy.fields import NAME_PATTERN

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import msgspec
 
-from failover.cli.member_files import write_private
+from failover.cli.membership.files import write_private
 
 
 class Record(msgspec.Struct):

@@ -8,8 +8,8 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.options import Installing
 from failover.cli.install.site import CORE, Data, Site, wait
-from failover.cli.member_files import kubeconfigs, noted_in
-from failover.cli.membership import name_of
+from failover.cli.membership.files import kubeconfigs, noted_in
+from failover.cli.membership.joining import name_of
 from failover.kube.access import Access, in_words
 from failover.model.errors import TargetError
 from failover.model.policy import Policy

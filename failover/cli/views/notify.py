@@ -3,7 +3,7 @@
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client import Unreachable, ask_controller, command
+from failover.cli.client.sending import Unreachable, ask_controller, command
 from failover.cli.directories import Place, actor
 from failover.model import api
 

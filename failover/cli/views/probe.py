@@ -3,7 +3,7 @@
 import asyncio
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.policy_source import policy_of
 from failover.model import api

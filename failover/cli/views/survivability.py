@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.views.journal_text import workload
 from failover.model import api

@@ -76,7 +76,7 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
 def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
     import asyncio
 
-    from failover.cli.client import command
+    from failover.cli.client.sending import command
     from failover.cli.store_moves import members_of
     from failover.controller.live_check import check_live, check_members
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.policy_source import policy_of
 from failover.cli.views.history import load_entries

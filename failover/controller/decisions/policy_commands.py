@@ -188,7 +188,7 @@ def _digests(policy: Policy) -> dict[str, str]:
 
 def _lacking(before: Policy, after: Policy) -> tuple[list[str], list[str]]:
     """(newly named files that are not here, changed clusters that cannot be opened). It reads files."""
-    from failover.kube.kubeconfig import read_config
+    from failover.kube.connection.kubeconfig import read_config
 
     new = sorted(set(named_files(after)) - set(named_files(before)) - {""})
     files = [

@@ -8,7 +8,7 @@ from failover.controller.runs.object_rounds import ANSWER_MAX_S
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.execution.runs.step_gate import wait_began
-from failover.kube.responses import Forbidden
+from failover.kube.connection.responses import Forbidden
 from failover.model.codec import digest
 from failover.model.errors import TargetError
 from failover.model.ids import RunId, StepId

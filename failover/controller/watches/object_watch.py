@@ -9,8 +9,8 @@ from failover.controller.state.context import Context
 from failover.controller.state.heirs import for_incidents, rows_with_moved
 from failover.controller.state.observed import ObjectTrouble
 from failover.controller.state.secret_bodies import with_bodies
+from failover.kube.connection.responses import Forbidden
 from failover.kube.questions import concerns_all
-from failover.kube.responses import Forbidden
 from failover.model.errors import TargetError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import missing_right

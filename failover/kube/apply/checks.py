@@ -7,6 +7,8 @@ from failover.kube.access import Access
 from failover.kube.apply.discovery import Discovery
 from failover.kube.apply.field_owners import MANAGER
 from failover.kube.apply.rights import APPLYING, JOBS, Plurals, with_resources
+from failover.kube.connection.responses import FenceUnreadable
+from failover.kube.connection.transport import Transport
 from failover.kube.fence import (
     APPLICATION_LABEL,
     EPOCH_ANNOTATION,
@@ -16,9 +18,7 @@ from failover.kube.fence import (
     OBJECTS_FENCE,
 )
 from failover.kube.reader import SINGLE_GETS_MAX
-from failover.kube.responses import FenceUnreadable
 from failover.kube.rights import missing_rights
-from failover.kube.transport import Transport
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import RightProblem

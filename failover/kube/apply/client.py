@@ -25,9 +25,9 @@ from failover.kube.apply.writer import (
     not_served,
     without_values,
 )
+from failover.kube.connection.refusals import is_of_older_version
+from failover.kube.connection.responses import FieldsOwned, Invalid, MissingRight, Undecided
 from failover.kube.reader import SINGLE_GETS_MAX
-from failover.kube.refusals import is_of_older_version
-from failover.kube.responses import FieldsOwned, Invalid, MissingRight, Undecided
 from failover.kube.rights import NO_DRY_RUN
 from failover.model.errors import Conflict, FencedOff, NotFound, OutcomeUnknown, Rejected, Unavailable
 from failover.model.journal import ObjectChange

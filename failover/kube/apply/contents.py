@@ -7,7 +7,7 @@ from typing import Any
 
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.discovery import Discovery, Resource
-from failover.kube.responses import Forbidden
+from failover.kube.connection.responses import Forbidden
 from failover.model.deletion import holds_data
 from failover.model.errors import NotFound, TargetError
 from failover.model.objects import Listing, ObjectRef, Occupant

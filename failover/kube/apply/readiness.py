@@ -13,7 +13,7 @@ import aiohttp
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.discovery import Discovery, Requests, Resource
 from failover.kube.apply.ready_rules import UNREAD, WITHOUT_STATUS, readiness_of
-from failover.kube.responses import Forbidden, ListExpired
+from failover.kube.connection.responses import Forbidden, ListExpired
 from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.objects import ObjectRef, ObjectState, OwnedObject, Progress, Readiness, WantedObject
 

@@ -15,9 +15,9 @@ from failover.kube.apply.bodies import read_state
 from failover.kube.apply.contents import ContentsReader, ReadMetadata, finalizers_of
 from failover.kube.apply.discovery import Discovery, Requests, Resource
 from failover.kube.apply.field_owners import MANAGER
+from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.kube.reader import SINGLE_GETS_MAX
-from failover.kube.responses import Forbidden, NoSuchPath
 from failover.model.errors import Conflict, NotFound, Unavailable
 from failover.model.journal import ObjectChange
 from failover.model.objects import CREATED_FOR, Listing, ObjectAction, ObjectRef, ObjectState, OwnedObject

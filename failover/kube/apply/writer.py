@@ -10,9 +10,9 @@ from failover.kube.apply.field_owners import MANAGER, after_adoption, is_own
 from failover.kube.apply.handover import handover_for
 from failover.kube.apply.hidden_values import hide_values
 from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
+from failover.kube.connection.refusals import is_of_older_version
+from failover.kube.connection.responses import FieldsOwned
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
-from failover.kube.refusals import is_of_older_version
-from failover.kube.responses import FieldsOwned
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, TargetError
 from failover.model.journal import ObjectChange

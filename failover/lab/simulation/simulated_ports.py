@@ -30,7 +30,7 @@ from .true_state import TrueState
 T = TypeVar("T")
 CONNECT_TIMEOUT_S = 3.0
 WRITE_TIMEOUT_S = 10.0
-"""Both timeouts are those of `kube/transport.py`."""
+"""Both timeouts are those of `kube/connection/transport.py`."""
 
 
 class Unanswered(NamedTuple):
@@ -161,7 +161,7 @@ class SimClusterPort(TwinCluster):
         await super()._reach()
 
     async def _write(self, permit: Permit, uid: str, execute: Callable[[], T]) -> T:
-        """Send a write. If its answer is lost, raise OutcomeUnknown, as `kube/responses.py` does (I19).
+        """Send a write. If its answer is lost, raise OutcomeUnknown, as `kube/connection/responses.py` does (I19).
 
         A read precedes every write, so a connection exists. A write without an answer takes effect in half of the
         cases.

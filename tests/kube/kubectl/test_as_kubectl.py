@@ -18,8 +18,8 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from failover.controller.clock import SystemClock
-from failover.kube.kubeconfig import read_config
-from failover.kube.transport import Connection
+from failover.kube.connection.kubeconfig import read_config
+from failover.kube.connection.transport import Connection
 from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
 from tests.kube.kubectl.cases import CASES, Case

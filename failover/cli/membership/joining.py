@@ -11,16 +11,17 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes, render
-from failover.cli.cluster_endpoint import private_ranges, responder_of, way_in_of
-from failover.cli.cluster_probe import connection_probe, is_ours, request_probe, run_probe
-from failover.cli.deployed_objects import DeployedObjects, read_deployed
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.access import ClientFile
 from failover.cli.install.record import read_record
-from failover.cli.member_files import ASSUMED, document_text, kubeconfigs, noted_in, restore, write_whole
-from failover.cli.member_rights import Joining, Member, grant_rights, renew_token
+from failover.cli.membership.deployed_objects import DeployedObjects, read_deployed
+from failover.cli.membership.endpoint import private_ranges, responder_of, way_in_of
+from failover.cli.membership.files import ASSUMED, document_text, kubeconfigs, noted_in, restore, write_whole
+from failover.cli.membership.probe import connection_probe, is_ours, request_probe, run_probe
+from failover.cli.membership.rights import Joining, Member, grant_rights, renew_token
 from failover.controller.clock import SystemClock
+from failover.kube.connection.responses import MissingRight
 from failover.kube.growth import Growth, as_quantities, find_growth
 from failover.kube.owner import (
     OwnedCluster,
@@ -28,7 +29,6 @@ from failover.kube.owner import (
     owners_config,
 )
 from failover.kube.owner import Place as Whereabouts
-from failover.kube.responses import MissingRight
 from failover.kube.survey import ingress_services
 from failover.model.errors import LocalFault, PolicyError, TargetError
 from failover.model.ids import ApplicationName, ClusterName

@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
 from failover.cli import exit_codes, render
-from failover.cli.deployed_objects import read_deployed
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.member_files import kubeconfigs, noted_in
+from failover.cli.membership.deployed_objects import read_deployed
+from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.controller.clock import SystemClock
 from failover.kube.access import by_namespace, in_words
 from failover.kube.apply.at_once import at_once

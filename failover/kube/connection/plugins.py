@@ -16,8 +16,8 @@ from datetime import UTC, datetime
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from failover.kube.certificates import client_pair
-from failover.kube.config import NEVER, ExecPlugin
+from failover.kube.connection.certificates import client_pair
+from failover.kube.connection.config import NEVER, ExecPlugin
 from failover.model.errors import LocalFault
 from failover.model.ports import Clock
 from failover.model.text import one_line

@@ -5,14 +5,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from failover.cli import exit_codes
-from failover.cli.deployed_objects import DeployedObjects
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.member_files import kubeconfigs, noted_in, write_private, write_whole
+from failover.cli.membership.deployed_objects import DeployedObjects
+from failover.cli.membership.files import kubeconfigs, noted_in, write_private, write_whole
 from failover.kube.access import in_words
 from failover.kube.apply.checks import served_plurals
+from failover.kube.connection.kubeconfig import read_config
+from failover.kube.connection.responses import MissingRight
 from failover.kube.granting import Granted, absent_namespaces, creators_of, grant, with_live_bodies
-from failover.kube.kubeconfig import read_config
 from failover.kube.owner import (
     OwnedCluster,
     for_an_administrator,
@@ -23,7 +24,6 @@ from failover.kube.owner import (
 from failover.kube.owner import Place as Whereabouts
 from failover.kube.rbac import manifest, objects_at
 from failover.kube.responder import responder_objects
-from failover.kube.responses import MissingRight
 from failover.kube.tokens import is_refused, lifetime_s, make_token
 from failover.model.errors import LocalFault
 from failover.model.ids import ClusterName

@@ -127,7 +127,7 @@ def command(
     says `end_turn`. `after`: the journal entry from which its run is shown. The answer has `alone` if this process did the work.
     """
     if place.remote is not None:
-        from failover.cli.remote import remote_of
+        from failover.cli.client.remote import remote_of
 
         return dict(remote_of(place.remote).call(route, request))
     if (

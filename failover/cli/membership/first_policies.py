@@ -14,8 +14,8 @@ import yaml
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.member_rights import Joining
-from failover.cli.membership import join, name_of
+from failover.cli.membership.joining import join, name_of
+from failover.cli.membership.rights import Joining
 from failover.controller.clock import SystemClock
 from failover.kube.owner import OwnedCluster, owners_config
 from failover.kube.survey import Running, survey

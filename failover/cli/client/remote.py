@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from failover.cli import clock, exit_codes
-from failover.cli.client_file import ClientContext
+from failover.cli.client.client_file import ClientContext
 from failover.cli.exit_codes import Stop
 from failover.cli.refusals import stop_for
 from failover.cli.render import print_message

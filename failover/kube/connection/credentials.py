@@ -8,10 +8,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from failover.kube.certificates import text_of
-from failover.kube.config import NEVER, ClusterConfig, Impersonation, Lifetime
-from failover.kube.files import read_bytes
-from failover.kube.plugins import Credential, run_plugin
+from failover.kube.connection.certificates import text_of
+from failover.kube.connection.config import NEVER, ClusterConfig, Impersonation, Lifetime
+from failover.kube.connection.files import read_bytes
+from failover.kube.connection.plugins import Credential, run_plugin
 from failover.model.errors import LocalFault
 from failover.model.ports import Clock
 from failover.secret_files import bearer_token

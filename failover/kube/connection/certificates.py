@@ -11,7 +11,7 @@ import tempfile
 from functools import lru_cache
 from pathlib import Path
 
-from failover.kube.config import CERTIFICATE, Lifetime
+from failover.kube.connection.config import CERTIFICATE, Lifetime
 from failover.model.errors import LocalFault
 from failover.policy.text import NotText, decoded
 

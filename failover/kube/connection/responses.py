@@ -10,7 +10,7 @@ from typing import Any
 import aiohttp
 
 from failover.kube.apply.differences import field_name
-from failover.kube.refusals import RefusedBy, refused_by
+from failover.kube.connection.refusals import RefusedBy, refused_by
 from failover.model.connections import why_it_broke
 from failover.model.errors import (
     Conflict,

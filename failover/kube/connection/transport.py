@@ -15,11 +15,11 @@ from typing import Any
 import aiohttp
 from multidict import CIMultiDict
 
-from failover.kube.certificates import tls_context
-from failover.kube.config import ClusterConfig
-from failover.kube.credentials import Credentials, Identity
-from failover.kube.responses import BodyTooLarge, error_of_exception, error_of_response
-from failover.kube.socks import SocksConnector
+from failover.kube.connection.certificates import tls_context
+from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.credentials import Credentials, Identity
+from failover.kube.connection.responses import BodyTooLarge, error_of_exception, error_of_response
+from failover.kube.connection.socks import SocksConnector
 from failover.model.errors import LocalFault, OutcomeUnknown, TargetError, Unavailable
 from failover.model.ports import Clock
 

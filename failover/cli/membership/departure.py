@@ -3,11 +3,11 @@
 from dataclasses import dataclass
 
 from failover.cli import exit_codes, render
-from failover.cli.client import command
+from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.record import forget_context, uninstalling
-from failover.cli.member_files import kubeconfigs, noted_in
+from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.run_plan import move
 from failover.kube.rbac import ACCOUNT
 from failover.kube.responder import RESPONDER

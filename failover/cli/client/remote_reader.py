@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from failover.cli.remote import Remote
+from failover.cli.client.remote import Remote
 from failover.model import api
 from failover.store.errors import NoStore
 

@@ -5,9 +5,9 @@ from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address, ip_network
 
+from failover.kube.connection.responses import MissingRight
 from failover.kube.owner import OwnedCluster, WayIn, sorted_addresses
 from failover.kube.responder import RESPONDER, wait_until_ready
-from failover.kube.responses import MissingRight
 from failover.model.errors import LocalFault, NotFound
 from failover.probes.addresses import is_address
 from failover.probes.names import Names

@@ -12,11 +12,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit, urlunsplit
 
-from failover.kube.certificates import authorities, client_pair
-from failover.kube.config import ClusterConfig, ExecPlugin, Impersonation, Lifetime
-from failover.kube.files import Entry, load, read_bytes
-from failover.kube.plugin_sections import plugin_of
-from failover.kube.proxies import checked_proxy, proxy_from_environment
+from failover.kube.connection.certificates import authorities, client_pair
+from failover.kube.connection.config import ClusterConfig, ExecPlugin, Impersonation, Lifetime
+from failover.kube.connection.files import Entry, load, read_bytes
+from failover.kube.connection.plugin_sections import plugin_of
+from failover.kube.connection.proxies import checked_proxy, proxy_from_environment
 from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
 from failover.policy.path_lists import files_of

@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from failover.kube.config import ExecPlugin
-from failover.kube.files import Entry, beside, text_in
+from failover.kube.connection.config import ExecPlugin
+from failover.kube.connection.files import Entry, beside, text_in
 from failover.model.errors import LocalFault
 
 VERSIONS = ("client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1")

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from failover.cli.cluster_endpoint import private_ranges
+from failover.cli.membership.endpoint import private_ranges
 from failover.controller.adapters import read_text
 from failover.kube.owner import WayIn
 from failover.model.ids import ClusterName, Subject

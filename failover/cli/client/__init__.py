@@ -1,0 +1,1 @@
+"""Sends commands to a controller: over its socket, or over TLS with a client file. It renders no results."""

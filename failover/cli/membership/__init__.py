@@ -1,0 +1,1 @@
+"""Clusters join and leave the fleet. These commands use the person's own kubeconfig, never the controller's."""
