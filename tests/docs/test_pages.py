@@ -397,6 +397,13 @@ def test_what_is_looked_up(page: str, reader: Reader) -> None:
     reader.follow(page, ends=LOOKS, again=False)
 
 
+def test_what_is_looked_up_after_an_installation(reader: Reader) -> None:
+    """The story of docs/clusters.md types `init`."""
+    reader.follow(
+        "docs/installation.md", ends=LOOKS, again=False, without=("failover init east west onprem",)
+    )
+
+
 def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Reader) -> None:
     lab = reader.shop.lab
     fleet = lab.policies / "fleet.yaml"
@@ -410,12 +417,7 @@ def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Re
     shows = {"failover rbac --user": "name: alice", "failover vantage-token": "[0-9a-f]{64}"}
     try:
         said = reader.follow(
-            "docs/installation.md",
-            names=names,
-            shows=shows,
-            ends=LOOKS,
-            again=False,
-            without=("failover init east west onprem",),
+            "docs/installation-by-hand.md", names=names, shows=shows, ends=LOOKS, again=False
         )
         token = reader.folder / "elsewhere.token"
         digest = token_digest(token.read_text().strip())
