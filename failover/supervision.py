@@ -1,9 +1,13 @@
 """Starts background tasks so that none dies in silence. A task whose result its starter awaits needs none of this."""
 
 import asyncio
+import threading
 from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from typing import TypeVar
 
 RESTART_FIRST_S, RESTART_MAX_S = 1.0, 30.0
+T = TypeVar("T")
 Report = Callable[[Exception], None]
 
 
@@ -19,6 +23,21 @@ def start_task(
 ) -> asyncio.Task[None]:
     """Runs `work`, and reports an unexpected error. `restart`: it then begins again, after a pause that doubles."""
     return asyncio.ensure_future(_supervise(work, report, restart))
+
+
+def start_thread(call: Callable[[], T]) -> "Future[T]":
+    """Runs a blocking call in a thread that does not keep the process from ending."""
+    future: Future[T] = Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(call())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
 
 
 async def _supervise(work: Callable[[], Awaitable[None]], report: Report, restart: bool) -> None:

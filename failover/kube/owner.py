@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import ipaddress
+import shutil
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -89,21 +90,14 @@ class WayIn:
 
 
 def owners_config(kubeconfig: str, context: str) -> ClusterConfig:
-    """The configuration of a context in a person's own kubeconfig, whose credential plugins run as they do for kubectl."""
+    """The configuration of a context in a person's own kubeconfig, whose plugins and OIDC login work as they do for kubectl."""
     files = load(files_of(kubeconfig))
     entry = files.entry("context", context)
     plugin = files.entry("user", entry.text("user")).fields.get("exec")
     command = str(plugin.get("command", "")) if isinstance(plugin, dict) else ""
-    return read_config(
-        context, ClusterAccess(kubeconfig=kubeconfig, context=context, exec_allowed=_paths_of(command))
-    )
-
-
-def _paths_of(command: str) -> tuple[str, ...]:
-    import shutil
-
-    found = shutil.which(command) if command else None
-    return tuple(dict.fromkeys(path for path in (command, found) if path))
+    paths = tuple(dict.fromkeys(filter(None, (command, shutil.which(command)))))
+    access = ClusterAccess(kubeconfig=kubeconfig, context=context, exec_allowed=paths)
+    return read_config(context, access, personal=True)
 
 
 def rights_name(manifest: str) -> str:

@@ -2,11 +2,10 @@
 
 import asyncio
 import base64
-import json
 from contextlib import suppress
 from typing import Any
 
-from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.config import ClusterConfig, token_claims
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
 from failover.kube.owner import ACCOUNT_PATH, TOKEN, TOKEN_SECRET, OwnedCluster
@@ -56,7 +55,7 @@ def _token_in(secret: dict[str, Any] | None) -> str:
 
 async def is_refused(cluster: OwnedCluster, token: str) -> bool:
     """Whether the cluster refuses a token, or is about to: an API server remembers a good one for 10 s after it was revoked."""
-    claims = _claims(token)
+    claims = token_claims(token)
     named = claims.get("kubernetes.io/serviceaccount/service-account.uid") or (
         (claims.get("kubernetes.io") or {}).get("serviceaccount") or {}
     ).get("uid")
@@ -79,17 +78,10 @@ async def is_refused(cluster: OwnedCluster, token: str) -> bool:
 
 def lifetime_s(token: str) -> int | None:
     """For how long a token was made; None for one that does not end."""
-    claims = _claims(token)
+    claims = token_claims(token)
     with suppress(KeyError, TypeError, ValueError):
         return int(claims["exp"]) - int(claims["iat"])
     return None
-
-
-def _claims(token: str) -> dict[str, Any]:
-    """The claims of a JSON Web Token, unverified; none for any other token."""
-    with suppress(IndexError, ValueError, TypeError):
-        return dict(json.loads(base64.urlsafe_b64decode(f"{token.split('.')[1]}==")))
-    return {}
 
 
 def _with_token(config: ClusterConfig, token: str) -> ClusterConfig:

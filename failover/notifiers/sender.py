@@ -13,10 +13,11 @@ from failover.model.errors import LocalFault, OutcomeUnknown, Unavailable
 from failover.model.notifier import Endpoint, Message, Notifier, NotifierType
 from failover.model.ports import Clock
 from failover.notifiers.by_apprise import open_service, send_by_apprise
-from failover.notifiers.threads import OwnThreadResolver, in_thread, start_thread
+from failover.notifiers.threads import OwnThreadResolver, in_thread
 from failover.paging.requests import REQUESTS, Answer, Request, require_accepted
 from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import read_endpoint
+from failover.supervision import start_thread
 
 DEADLINE_S = 10.0
 APPRISE_DEADLINES = 3

@@ -2,29 +2,14 @@
 
 import asyncio
 import socket
-import threading
 from collections.abc import Callable
-from concurrent.futures import Future
 from typing import TypeVar
 
 from aiohttp.abc import AbstractResolver, ResolveResult
 
+from failover.supervision import start_thread
+
 T = TypeVar("T")
-
-
-def start_thread(call: Callable[[], T]) -> "Future[T]":
-    """The thread does not keep the process from ending."""
-    future: Future[T] = Future()
-    future.set_running_or_notify_cancel()
-
-    def run() -> None:
-        try:
-            future.set_result(call())
-        except Exception as error:
-            future.set_exception(error)
-
-    threading.Thread(target=run, daemon=True).start()
-    return future
 
 
 async def in_thread(call: Callable[[], T]) -> T:

@@ -65,7 +65,7 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
 
 
 def _self_contained(path: Path) -> bytes:
-    """A kubeconfig without references to other files. Raises OSError."""
+    """A kubeconfig without references to other files, and without a person's OIDC tokens. Raises OSError."""
 
     def inlined(entry: Entry) -> dict[str, object]:
         fields = dict(entry.fields)
@@ -76,6 +76,8 @@ def _self_contained(path: Path) -> bytes:
         if (file := entry.path("tokenFile")) is not None:
             fields["token"] = file.read_text(encoding="utf-8").strip()
             del fields["tokenFile"]
+        if isinstance(provider := fields.get("auth-provider"), dict):
+            fields["auth-provider"] = {"name": provider.get("name")}
         return {"name": entry.name, entry.kind: fields}
 
     config = load([str(path)])

@@ -1,11 +1,24 @@
 """What a kubeconfig comes to for one cluster: where its API server is, and as whom we speak to it."""
 
+import base64
+import json
+from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import Any
 from urllib.parse import urlsplit
+
+from failover.kube.connection.files import Entry
 
 NEVER = float("inf")
 WEEK_S = 7 * 86400.0
 CERTIFICATE = "client certificate"
+
+
+def token_claims(token: str) -> dict[str, Any]:
+    """The claims of a JSON Web Token, unverified; none for any other token."""
+    with suppress(IndexError, ValueError, TypeError):
+        return dict(json.loads(base64.urlsafe_b64decode(f"{token.split('.')[1]}==")))
+    return {}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,6 +65,7 @@ class ClusterConfig:
 
     `server`: with the path under which the API lies, without a slash at its end. `proxy`: the URL of the proxy on the
     way there, "" for none. `lifetimes`: of the client certificate. `user`: the kubeconfig's entry that the credentials come from.
+    `oidc`: that entry, if its `auth-provider` gives the token.
     """
 
     name: str
@@ -67,6 +81,7 @@ class ClusterConfig:
     certificate_pem: str = field(default="", repr=False)
     key_pem: str = field(default="", repr=False)
     plugin: ExecPlugin | None = None
+    oidc: Entry | None = None
     impersonation: Impersonation | None = None
     lifetimes: tuple[Lifetime, ...] = ()
     user: str = ""
@@ -78,6 +93,8 @@ class ClusterConfig:
             return f"the token in {self.token_file}"
         if self.plugin is not None:
             return f"the credential that {self.plugin.command} gives"
+        if self.oidc is not None:
+            return f"the id-token in {self.user}"
         kind = "token" if self.token else "password" if self.username or self.password else CERTIFICATE
         return f"the {kind} in {self.user or 'the kubeconfig'}"
 

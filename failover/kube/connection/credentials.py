@@ -2,15 +2,15 @@
 
 import asyncio
 import base64
-import json
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from failover.kube.connection.certificates import text_of
-from failover.kube.connection.config import NEVER, ClusterConfig, Impersonation, Lifetime
+from failover.kube.connection.config import NEVER, ClusterConfig, Impersonation, Lifetime, token_claims
 from failover.kube.connection.files import read_bytes
+from failover.kube.connection.oidc import oidc_credential
 from failover.kube.connection.plugins import Credential, run_plugin
 from failover.model.errors import LocalFault
 from failover.model.ports import Clock
@@ -37,7 +37,7 @@ class Credentials:
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self._config = config
         self._clock = clock
-        self._fixed = not (config.token_file or config.plugin)
+        self._fixed = not (config.token_file or config.plugin or config.oidc)
         self._given = Credential(token=config.token, ends=NEVER if self._fixed else 0.0)
         self._renew_at = self._given.ends
         self._asked_at = 0.0
@@ -76,6 +76,9 @@ class Credentials:
         try:
             if config.plugin is not None:
                 self._given = await run_plugin(config.plugin, config.name, self._clock)
+                self._renew_at = self._given.renew_at
+            elif config.oidc is not None:
+                self._given = await asyncio.to_thread(oidc_credential, config.oidc, self._unix())
                 self._renew_at = self._given.renew_at
             else:
                 self._given = Credential(token=_token_in(config))
@@ -125,9 +128,8 @@ def _token_in(config: ClusterConfig) -> str:
 def lifetimes(config: ClusterConfig) -> Iterator[Lifetime]:
     """Of the client certificate, and of a token that says so itself, such as one of `kubectl create token`."""
     yield from config.lifetimes
-    with suppress(LocalFault, IndexError, ValueError, KeyError, TypeError):
-        payload = (_token_in(config) if config.token_file else config.token).split(".")[1]
-        claims = json.loads(base64.urlsafe_b64decode(payload + "=" * (-len(payload) % 4)))
+    with suppress(LocalFault, ValueError, KeyError, TypeError):
+        claims = token_claims(_token_in(config) if config.token_file else config.token)
         yield Lifetime("token", float(claims["iat"]), float(claims["exp"]))
 
 

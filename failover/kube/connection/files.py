@@ -1,12 +1,15 @@
 """Reads kubeconfig files as kubectl does, each once and again only when it changed.
 
-The loader of the `kubernetes` client is not used: it writes keys to files that stay, lets the last `current-context` of a
+The `kubernetes` client does not read them: it writes keys to files that stay, lets the last `current-context` of a
 list of files win, and refuses tabs and UTF-16.
 """
 
+import base64
+import binascii
 import errno
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -36,7 +39,7 @@ class Entry:
     file: Path
     kind: str
     name: str
-    fields: Mapping[str, Any]
+    fields: Mapping[str, Any] = field(repr=False)
 
     def __str__(self) -> str:
         return f"{self.file}: {self.kind} {self.name!r}"
@@ -120,6 +123,47 @@ def read_bytes(path: Path) -> bytes:
     return path.read_bytes()
 
 
+def material(entry: Entry, key: str) -> bytes:
+    """The content of the field `KEY-data`, or of the file that `KEY` names. b"" for neither."""
+    inline, file = entry.text(f"{key}-data"), entry.path(key)
+    if inline and file:
+        raise LocalFault(f"{entry} has {key} and {key}-data; only one can be used, so remove the other")
+    try:
+        if inline:
+            return base64.b64decode("".join(inline.split()), validate=True)
+        return read_bytes(file) if file else b""
+    except binascii.Error:
+        raise LocalFault(f"{entry}: {key}-data cannot be read: it is not base64") from None
+    except OSError as error:
+        raise LocalFault(f"{entry}: {key} cannot be read: {file}: {error.strerror}") from None
+
+
+def update_auth_provider(user: Entry, values: Mapping[str, str]) -> None:
+    """Set fields of a user's `auth-provider` in the file itself, as kubectl does. Raises OSError.
+
+    Comments and layout stay if the old values can be replaced in the text.
+    """
+    text = decoded(read_bytes(user.file))
+    wanted = _document(text)
+    found = next(one for one in wanted["users"] if one.get("name", "") == user.name)
+    config = found["user"]["auth-provider"]["config"]
+    for key, value in values.items():
+        text = text.replace(config[key], value) if config.get(key) else text
+        config[key] = value
+    written = yaml.safe_dump(wanted, sort_keys=False)
+    with suppress(yaml.YAMLError):
+        written = text if _document(text) == wanted else written
+    with user.file.open("r+b") as file:
+        file.write(written.encode())
+        file.truncate()
+    _latest.pop(user.file, None)
+
+
+def _document(text: str) -> Any:
+    """The first document: as for kubectl, a second one counts for nothing."""
+    return next(yaml.load_all(text, _Loader), None)
+
+
 def _load_one(path: Path) -> Kubeconfig:
     try:
         found = path.stat()
@@ -128,9 +172,10 @@ def _load_one(path: Path) -> Kubeconfig:
     if found.st_size > BYTES_MAX:
         raise LocalFault(f"the kubeconfig {path} is larger than {BYTES_MAX >> 20} MiB; split it")
     version = (found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_ino)
-    if path not in _latest or _latest[path][0] != version:
-        _latest[path] = (version, _parsed(path))
-    parsed = _latest[path][1]
+    known, parsed = _latest.get(path, ((), ""))
+    if known != version:
+        parsed = _parsed(path)
+        _latest[path] = (version, parsed)
     if isinstance(parsed, str):
         raise LocalFault(parsed)
     return parsed
@@ -139,11 +184,7 @@ def _load_one(path: Path) -> Kubeconfig:
 def _parsed(path: Path) -> Kubeconfig | str:
     """The content of a file, or the sentence that says what is wrong with it."""
     try:
-        loader = _Loader(decoded(read_bytes(path)))
-        try:
-            return _checked(path, loader.get_data())  # as for kubectl, a second document counts for nothing
-        finally:
-            loader.dispose()
+        return _checked(path, _document(decoded(read_bytes(path))))
     except LocalFault as error:
         return str(error)
     except OSError as error:

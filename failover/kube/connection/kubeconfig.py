@@ -4,8 +4,6 @@ What kubectl accepts means the same here, or is refused by name. Two things are 
 be switched off, and a credential plugin runs only if the cluster's `access.execAllowed` lists its absolute path.
 """
 
-import base64
-import binascii
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -14,7 +12,7 @@ from urllib.parse import urlsplit, urlunsplit
 
 from failover.kube.connection.certificates import authorities, client_pair
 from failover.kube.connection.config import ClusterConfig, ExecPlugin, Impersonation, Lifetime
-from failover.kube.connection.files import Entry, load, read_bytes
+from failover.kube.connection.files import Entry, load, material, read_bytes
 from failover.kube.connection.plugin_sections import plugin_of
 from failover.kube.connection.proxies import checked_proxy, proxy_from_environment
 from failover.model.errors import LocalFault
@@ -28,11 +26,15 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 INSTEAD_OF_PROVIDER = {
     "gcp": "install gke-gcloud-auth-plugin and run `gcloud container clusters get-credentials` again",
     "azure": "run `kubelogin convert-kubeconfig`",
+    "oidc": "a controller cannot use a person's login: `failover join CONTEXT` takes it, and gives the controller its own token",
 }
 
 
-def read_config(name: str, access: ClusterAccess) -> ClusterConfig:
-    """The configuration of one cluster. Raises LocalFault that names file, entry and field."""
+def read_config(name: str, access: ClusterAccess, *, personal: bool = False) -> ClusterConfig:
+    """The configuration of one cluster. Raises LocalFault that names file, entry and field.
+
+    `personal`: the kubeconfig is a person's own, and may have `auth-provider: oidc`.
+    """
     try:
         if access.in_cluster:
             return _in_cluster(name)
@@ -40,27 +42,29 @@ def read_config(name: str, access: ClusterAccess) -> ClusterConfig:
         context = found.entry("context", access.context or found.current_context)
         cluster = found.entry("cluster", context.text("cluster"))
         user = found.entry("user", context.text("user"))
-        return _config(name, cluster, user, access.exec_allowed)
+        return _config(name, cluster, user, access.exec_allowed, personal=personal)
     except LocalFault as error:
         raise LocalFault(str(error), target=name) from None
 
 
-def _config(name: str, cluster: Entry, user: Entry, allowed: Sequence[str]) -> ClusterConfig:
+def _config(
+    name: str, cluster: Entry, user: Entry, allowed: Sequence[str], *, personal: bool
+) -> ClusterConfig:
     server = _server(cluster)
     if cluster.flag("insecure-skip-tls-verify"):
         raise LocalFault(
             f"{cluster}: insecure-skip-tls-verify is not allowed; set certificate-authority instead"
         )
-    authority = _material(cluster, "certificate-authority")
+    authority = material(cluster, "certificate-authority")
     with _in_field(cluster, "certificate-authority"):
         ca_pem = authorities(authority) if authority else ""
     with _in_field(cluster, "proxy-url"):
         proxy = checked_proxy(cluster.text("proxy-url")) or proxy_from_environment(server, os.environ)
-    _check_user(user)
+    _check_user(user, personal=personal)
     certificate, key, lifetimes = _client_pair(user)
-    fixed = bool(certificate) or any(
-        user.fields.get(one) for one in ("token", "tokenFile", "username", "password")
-    )
+    in_header = any(user.fields.get(one) for one in ("token", "tokenFile", "username", "password"))
+    oidc = user if user.fields.get("auth-provider") and not in_header else None
+    fixed = bool(certificate or in_header or oidc)
     # As for kubectl, what stands in the file comes before what a plugin would give.
     plugin = None if fixed else plugin_of(user, cluster, server, authority, allowed)
     if not fixed and plugin is None:
@@ -79,6 +83,7 @@ def _config(name: str, cluster: Entry, user: Entry, allowed: Sequence[str]) -> C
         certificate_pem=certificate,
         key_pem=key,
         plugin=plugin,
+        oidc=oidc,
         impersonation=_impersonation(user),
         lifetimes=lifetimes,
         user=str(user),
@@ -101,21 +106,6 @@ def _server(cluster: Entry) -> str:
     return urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", ""))
 
 
-def _material(entry: Entry, key: str) -> bytes:
-    """What stands in the field itself as base64, or in the file that it names. b"" for neither."""
-    inline, file = entry.text(f"{key}-data"), entry.path(key)
-    if inline and file:
-        raise LocalFault(f"{entry} has {key} and {key}-data; only one can be used, so remove the other")
-    try:
-        if inline:
-            return base64.b64decode("".join(inline.split()), validate=True)
-        return read_bytes(file) if file else b""
-    except binascii.Error:
-        raise LocalFault(f"{entry}: {key}-data cannot be read: it is not base64") from None
-    except OSError as error:
-        raise LocalFault(f"{entry}: {key} cannot be read: {file}: {error.strerror}") from None
-
-
 @contextmanager
 def _in_field(entry: Entry, key: str) -> Iterator[None]:
     try:
@@ -127,19 +117,22 @@ def _in_field(entry: Entry, key: str) -> Iterator[None]:
 # -- the user ----------------------------------------------------------------------------------------------------------
 
 
-def _check_user(user: Entry) -> None:
+def _check_user(user: Entry, *, personal: bool) -> None:
     """Refuse what kubectl refuses, and the fields that it no longer supports."""
     if provider := user.fields.get("auth-provider"):
         name = str(provider.get("name", "")) if isinstance(provider, dict) else ""
         instead = INSTEAD_OF_PROVIDER.get(name, "use a credential plugin (`exec`) instead")
-        raise LocalFault(f"{user}: auth-provider {name!r} is not supported; {instead}")
+        if not personal or name != "oidc":
+            raise LocalFault(f"{user}: auth-provider {name!r} is not supported; {instead}")
+        if user.fields.get("exec"):
+            raise LocalFault(f"{user} has auth-provider and exec; only one can be used, so remove the other")
     bearer = user.text("token") or user.text("tokenFile")
     if bearer and (user.text("username") or user.text("password")):
         raise LocalFault(f"{user} has a token and a password; only one can be used, so remove the other")
 
 
 def _client_pair(user: Entry) -> tuple[str, str, tuple[Lifetime, ...]]:
-    certificate, key = _material(user, "client-certificate"), _material(user, "client-key")
+    certificate, key = material(user, "client-certificate"), material(user, "client-key")
     if not certificate:
         return "", "", ()
     if not key:

@@ -56,7 +56,7 @@ class ControlPlane:
     `kube_api_qps`: how fast the controller-manager may write; 20 is its own default. `pod_ready_s`: from a pod's
     binding to its readiness. `users`: plain users without any right, for the adapter under the generated RBAC.
     `autoscaler`: run the HorizontalPodAutoscaler controller too (there are no metrics: it keeps to `minReplicas`).
-    `controllers`: further ones of the controller-manager.
+    `controllers`: further ones of the controller-manager. `api_server_flags`: further ones of the API server.
     `older`: run the older Kubernetes. By default the second plane of a fleet does, where it is installed (see `running`).
     """
 
@@ -72,6 +72,7 @@ class ControlPlane:
         users: Sequence[str] = ("failover",),
         autoscaler: bool = False,
         controllers: Sequence[str] = (),
+        api_server_flags: Sequence[str] = (),
         older: bool | None = None,
     ) -> None:
         self.name = name
@@ -79,6 +80,7 @@ class ControlPlane:
         self.kube_api_qps = kube_api_qps
         self.autoscaler = autoscaler
         self._more_controllers = tuple(controllers)
+        self._more_flags = tuple(api_server_flags)
         self.programs = dict(programs or find_programs()[0])
         self._nodes = nodes
         folder.mkdir(parents=True)
@@ -317,6 +319,7 @@ class ControlPlane:
             "--allow-privileged",
             f"--token-auth-file={self.folder / 'tokens.csv'}",
             "--disable-admission-plugins=ServiceAccount",
+            *self._more_flags,
         )
 
     def _controller_manager(self) -> Process:

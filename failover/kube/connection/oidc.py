@@ -1,0 +1,149 @@
+"""Gives the id-token of a person's `auth-provider: oidc`. The official `kubernetes` client refreshes an expired one.
+
+The client gets a copy of one user, never the file. Left to itself it would trust any issuer, refresh a token that is valid
+for five more minutes, and rewrite the kubeconfig without its comments.
+"""
+
+import base64
+import fcntl
+import ssl
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from failover.kube.connection.certificates import authorities
+from failover.kube.connection.config import token_claims
+from failover.kube.connection.files import Entry, load, material, update_auth_provider
+from failover.kube.connection.plugins import Credential, plain, shortened
+from failover.model.errors import LocalFault
+from failover.secret_files import bearer_token
+from failover.supervision import start_thread
+
+RENEW_AHEAD_S = 10.0
+"""As for kubectl."""
+TIMEOUT_S = 30.0
+AUTHORITY = "idp-certificate-authority"
+EXPIRED = "e30.eyJleHAiOjB9.x"
+"""A token with the claims {"exp": 0}, which makes the client refresh."""
+
+
+def oidc_credential(user: Entry, now: float) -> Credential:
+    """The user's id-token. An expired one is refreshed, and the new tokens go into the user's file. Blocks; raises LocalFault."""
+    stored = _credential(_settings(user))
+    if now < stored.renew_at:
+        return stored
+    try:
+        # Opened for writing first: a refresh token that the issuer replaces and we cannot save would log the person out.
+        with user.file.open("r+b") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)  # contexts share a user, and a refresh token may serve only once
+            settings = _settings(user)
+            if now >= _credential(settings).renew_at:
+                update_auth_provider(user, _refreshed(settings))
+            return _credential(_settings(user))
+    except OSError as error:
+        raise LocalFault(
+            f"{user}: the id-token has expired, and a new one cannot be saved in this file: {error.strerror}"
+        ) from None
+
+
+def _settings(user: Entry) -> Entry:
+    """The provider's `config` as the file has it now: kubectl and helm refresh tokens too."""
+    provider = load([str(user.file)]).entry("user", user.name).fields.get("auth-provider")
+    config = provider.get("config") if isinstance(provider, dict) else None
+    if not isinstance(config, dict):
+        raise LocalFault(f"{user}: auth-provider 'oidc' has no config; log in again")
+    return replace(user, fields=config)
+
+
+def _credential(settings: Entry) -> Credential:
+    if not settings.text("id-token"):
+        return Credential(ends=0.0, renew_at=0.0)
+    token = bearer_token(settings.text("id-token"), f"{settings}: id-token")
+    ends = token_claims(token).get("exp")
+    if not isinstance(ends, int | float):
+        raise LocalFault(f"{settings}: id-token is not a JSON Web Token with an expiry; log in again")
+    return Credential(token=token, ends=ends, renew_at=ends - RENEW_AHEAD_S)
+
+
+def _refreshed(settings: Entry) -> dict[str, str]:
+    """The new `id-token` and `refresh-token`."""
+    for key in ("refresh-token", "idp-issuer-url", "client-id"):
+        if not settings.text(key):
+            raise LocalFault(f"{settings} has no valid id-token, and no {key} to get one; log in again")
+    issuer = settings.text("idp-issuer-url").rstrip("/")
+    if not issuer.startswith("https://"):
+        raise LocalFault(f"{settings}: idp-issuer-url {issuer!r} is not an https address")
+    config = {key: settings.text(key) for key in ("client-id", "client-secret", "refresh-token")} | {
+        "id-token": EXPIRED,
+        "idp-issuer-url": issuer,
+        f"{AUTHORITY}-data": base64.b64encode(_trusted(settings).encode()).decode(),
+    }
+    error = _refresh_in_place(config)
+    if error is None and config["id-token"] != EXPIRED:
+        return {key: config[key] for key in ("id-token", "refresh-token") if config[key]}
+    why = _cause(error)
+    for secret in filter(None, map(settings.text, ("refresh-token", "client-secret", "id-token"))):
+        why = why.replace(secret, "…")
+    raise LocalFault(f"{settings}: the id-token cannot be refreshed at {issuer}: {shortened(plain(why))}")
+
+
+def _trusted(settings: Entry) -> str:
+    """The certificates that may vouch for the issuer, as PEM: the kubeconfig's, or else the system's."""
+    if settings.text(f"{AUTHORITY}-data"):  # for kubectl, it comes before the file
+        bundle = material(replace(settings, fields={**settings.fields, AUTHORITY: ""}), AUTHORITY)
+    elif settings.text(AUTHORITY):
+        named = Path(settings.text(AUTHORITY)).absolute()  # kubectl looks in the working directory
+        fields = {AUTHORITY: str(named)} if named.exists() else settings.fields
+        bundle = material(replace(settings, fields=fields), AUTHORITY)
+    else:
+        system = ssl.get_default_verify_paths()
+        files = [Path(system.cafile or ""), *(Path(system.capath).glob("*.[0-9]") if system.capath else ())]
+        bundle = b"\n".join(file.read_bytes() for file in files if file.is_file())
+    try:
+        return authorities(bundle)
+    except LocalFault as error:
+        raise LocalFault(f"{settings}: {AUTHORITY} is needed to verify the issuer: {error}") from None
+
+
+def _refresh_in_place(config: Mapping[str, str]) -> BaseException | None:
+    """Let the client put new tokens into `config`; returns its error. It has no deadline, so it gets a thread that may be left."""
+    from kubernetes.client import Configuration
+    from kubernetes.config.kube_config import KubeConfigLoader
+
+    only: dict[str, Any] = {
+        "clusters": [{"name": "only", "cluster": {}}],
+        "users": [{"name": "only", "user": {"auth-provider": {"name": "oidc", "config": config}}}],
+        "contexts": [{"name": "only", "context": {"cluster": "only", "user": "only"}}],
+    }
+    done = start_thread(lambda: KubeConfigLoader(only, "only").load_and_set(Configuration()))
+    try:
+        return done.exception(TIMEOUT_S)
+    except TimeoutError:
+        return TimeoutError(f"no answer within {TIMEOUT_S:.0f} s")
+
+
+def _cause(error: BaseException | None) -> str:
+    """Why a refresh failed. The client keeps silent about an `invalid_request`."""
+    if error is None:
+        return "it refuses the refresh-token (invalid_request); log in again"
+    first = error
+    while earlier := first.__cause__ or first.__context__:
+        first = earlier
+    if isinstance(first, ssl.SSLCertVerificationError):
+        return f"its certificate is not trusted ({first.verify_message}); name its CA in {AUTHORITY}"
+    if isinstance(first, OSError):
+        return f"it cannot be reached: {first.strerror or first}"
+    match getattr(error, "error", None):
+        case "insecure_transport":
+            return "its token endpoint is not an https address"
+        case "missing_token":
+            return "its token endpoint answers without a token"
+        case str(code):
+            said = ": ".join(filter(None, (code, str(getattr(error, "description", "")))))
+            return f"it refuses the refresh-token ({said}); log in again"
+    if status := getattr(error, "status", None):
+        return f"it answers {status} for /.well-known/openid-configuration; check idp-issuer-url"
+    if isinstance(error, KeyError):
+        return f"its answer has no {error.args[0]}"
+    return f"it does not answer as an OpenID Connect issuer ({type(error).__name__})"
