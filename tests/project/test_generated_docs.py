@@ -2,6 +2,7 @@
 
 import re
 import shutil
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -65,9 +66,10 @@ def test_every_invariant_that_is_cited_is_defined() -> None:
 
 
 def anchors_of(page: Path) -> set[str]:
-    """What links can name after `#`: the headings, as GitHub writes them."""
+    """What links can name after `#`: the headings, as GitHub writes them. It numbers those that come again."""
     headings = re.findall(r"^#+ (.+)$", page.read_text(), re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading).strip().lower().replace(" ", "-") for heading in headings}
+    counts = Counter(re.sub(r"[^\w\- ]", "", one).strip().lower().replace(" ", "-") for one in headings)
+    return {f"{name}-{again}" if again else name for name, count in counts.items() for again in range(count)}
 
 
 @pytest.mark.parametrize(
