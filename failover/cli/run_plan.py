@@ -97,24 +97,24 @@ def move(
     ):
         sentence = "--grant needs the policy folder, on the machine where the clusters have joined. From here: `failover rbac --cluster NAME`, applied with your own kubectl"
         raise Stop(exit_codes.USAGE, sentence)
-    request: api.Planning = {
-        "cluster": cluster,
-        "kind": kind,
-        "domain": domain,
-        "reason": reason,
-        "overrides": overrides,
-        "applications": applications,
-        "moves": moves,
-        "previous": previous,
-        "replace": list(replace),
-        "strict": strict,
-    }
+    request = api.Planning(
+        cluster=cluster,
+        kind=kind,
+        domain=domain,
+        reason=reason,
+        overrides=overrides,
+        applications=applications,
+        moves=moves,
+        previous=previous,
+        replace=list(replace),
+        strict=strict,
+    )
     if (
         kind in ("deploy", "prune")
         and (found := secrets_for(place, applications, compare=not previous))
         and kind == "deploy"
     ):
-        request["secrets"] = found
+        request = api.Planning(**vars(request), secrets=found)
     try:
         return _carry_out(
             place,
@@ -146,7 +146,7 @@ def _carry_out(
     if grant_by and answer.get("missing_rights"):
         from failover.cli.membership.grant import make_grants, plan_grants, show_grants
 
-        grants = plan_grants(place, answer, grant_by, previous=request["previous"])
+        grants = plan_grants(place, answer, grant_by, previous=request.previous)
         show_grants(grants, answer["notes"], output)
         if dry_run:
             render.data(answer, output)
@@ -162,7 +162,7 @@ def _carry_out(
         if answer.get("missing_rights") and "expected_outcome" in answer:
             tell_outcome(answer["expected_outcome"])
         return exit_codes.REFUSED
-    if request["kind"] == "sync" and dry_run:
+    if request.kind == "sync" and dry_run:
         differs = not answer["empty"] or answer["expected_outcome"]["missing"]
         return exit_codes.CHANGES_PENDING if differs else exit_codes.DONE
     if answer["empty"] and (dry_run or not answer.get("owes_more")):
@@ -173,10 +173,10 @@ def _carry_out(
                 {**answer["expected_outcome"], "warnings": [], "next_command": ""}, head="would stay missing"
             )
         return exit_codes.DONE
-    confirm(place, request["domain"] or confirmed_name(answer["plan"]), yes=yes, if_declined=if_declined)
-    confirmed: api.Starting = {**request, "hash": answer["hash"], "last_run": answer.get("last_run", "")}
+    confirm(place, request.domain or confirmed_name(answer["plan"]), yes=yes, if_declined=if_declined)
+    confirmed = api.Starting(**vars(request), hash=answer["hash"], last_run=answer.get("last_run", ""))
     started = command(place, api.START, confirmed)
-    return finish(place, started, wait=wait, strict=request["strict"])
+    return finish(place, started, wait=wait, strict=request.strict)
 
 
 def _with_new_rights(place: Place, request: api.Planning) -> Row:
@@ -202,18 +202,18 @@ def plan_only(
     inspecting: bool = False,
 ) -> dict[str, Any]:
     """A plan that is only shown: it takes no lease and overrules no controller. `inspecting`: runs under way do not refuse it."""
-    request: api.Planning = {
-        "kind": kind,
-        "domain": domain,
-        "overrides": overrides,
-        "applications": applications,
-        "assume_down": assume_down,
-        "moves": moves,
-        "replace": list(replace),
-        "looks": inspecting,
-    }
+    request = api.Planning(
+        kind=kind,
+        domain=domain,
+        overrides=overrides,
+        applications=applications,
+        assume_down=assume_down,
+        moves=moves,
+        replace=list(replace),
+        looks=inspecting,
+    )
     if inspecting and (found := secrets_for(place, applications, compare=True, only_warn=True)):
-        request["secrets"] = found
+        request = api.Planning(**vars(request), secrets=found)
     return command(place, api.PLAN, request, read_only=True)
 
 

@@ -9,8 +9,8 @@ from typing import Any
 
 from failover.cli import exit_codes, render
 from failover.cli.client.remote import Remote
-from failover.cli.client.sending import Unreachable, ask_controller, command
-from failover.cli.directories import Place, actor
+from failover.cli.client.sending import Unreachable, ask_controller, command, message_of
+from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.run_plan import confirm
 from failover.controller.clock import SystemClock
@@ -121,7 +121,7 @@ def _ask(place: Place, request: api.Detaching) -> dict[str, Any]:
     if place.remote is not None:
         return command(place, api.STORE_DETACH, request)
     try:
-        return ask_controller(place.state, {**request, "verb": api.STORE_DETACH.name, "actor": actor()})
+        return ask_controller(place.state, message_of(api.STORE_DETACH, request))
     except Unreachable:
         raise Stop(
             exit_codes.ERROR,

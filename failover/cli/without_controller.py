@@ -23,10 +23,12 @@ from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.decisions.single_probe import judge_once, probe_and_judge
 from failover.controller.policy_watcher import PolicySource
 from failover.controller.replica_requests import with_requests
+from failover.controller.state.caller import Caller
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.run_rows import run_row
 from failover.controller.stored_policy import StoredPolicySource, noted_confinement, stored_policy
 from failover.execution.guards.admission import is_automatic
+from failover.model import api
 from failover.model.codec import canonical_json, to_plain
 from failover.model.errors import (
     Conflict,
@@ -67,9 +69,11 @@ INVENTORY_FIELDS = ("inventory_at", "inventory_fresh", "inventory_error", "unrea
 """Fields of a cluster in the status that this command updates after a run."""
 
 
-def run_standalone(place: Place, request: dict[str, Any]) -> dict[str, Any]:
+def run_standalone(
+    place: Place, route: api.Route[api.Q], request: api.Q, caller: Caller, *, after: int
+) -> dict[str, Any]:
     """Carry out one command; return when the run that it started has ended or halted. Raises Stop."""
-    alone = StandaloneCommand(place, request)
+    alone = StandaloneCommand(place, route, request, caller, after)
     try:
         return asyncio.run(alone.act())
     except KeyboardInterrupt:
@@ -89,11 +93,13 @@ def run_standalone(place: Place, request: dict[str, Any]) -> dict[str, Any]:
 class StandaloneCommand:
     """One command with a controller of its own. `run`: the run that it is about, "" before there is one."""
 
-    def __init__(self, place: Place, request: dict[str, Any]) -> None:
-        self._place, self._request = place, request
-        self._verb = str(request["verb"])
+    def __init__(
+        self, place: Place, route: api.Route[Any], request: api.Request, caller: Caller, after: int
+    ) -> None:
+        self._place, self._route, self._request, self._caller = place, route, request, caller
+        self._verb, self._after = route.name, after
         self._confinement = noted_confinement(place.state)
-        self.run = str(request.get("run", ""))
+        self.run = request.run if isinstance(request, api.OnRun) else ""
 
     async def act(self) -> dict[str, Any]:
         """Open clusters, zones and store, carry out the command, and release the lease."""
@@ -111,7 +117,7 @@ class StandaloneCommand:
             if self._verb not in VERBS_WITHOUT_READING:
                 await self._probe_fleet(controller)
             if self._verb in {"survivability", "plan", *POLICY_VERBS} - {"policy-push"}:
-                return await controller.command(self._request)
+                return await controller.execute(self._route, self._request, self._caller)
             return await self._lead(controller)
         finally:
             await ports.close()
@@ -131,11 +137,6 @@ class StandaloneCommand:
             f"the policy of {self._place.state} is a folder. To keep it in the store, start `failover run --policies store:` there first"
         )
 
-    def _kind(self) -> str:
-        """The kind of run that the command asks for, or that its saved plan has."""
-        plan = self._request.get("plan")
-        return str(plan.get("run_kind") if isinstance(plan, dict) else self._request.get("kind"))
-
     def _policy(self) -> tuple[Policy, LoadResult | None]:
         """The policy in the files, and all else in them. Commands such as `pause` also work with the names of the last status."""
         try:
@@ -144,7 +145,8 @@ class StandaloneCommand:
                     found = stored_policy(reader, self._confinement)
                 return found.policy, found
             # Only a command about objects renders charts: an incident goes by what was deployed, and waits for no program.
-            renders = self._kind() in (RunKind.DEPLOY, RunKind.PRUNE)
+            kind = self._request.kind if isinstance(self._request, api.Planning | api.Applying) else ""
+            renders = kind in (RunKind.DEPLOY, RunKind.PRUNE)
             found = (load_rendered if renders else load)(self._place.policies)
             return found.policy, found
         except PolicyError as error:
@@ -171,7 +173,7 @@ class StandaloneCommand:
         try:
             if self._verb in RUN_VERBS:
                 await self._watch(controller, watching)
-            answer = await controller.command(self._request)
+            answer = await controller.execute(self._route, self._request, self._caller)
             if answer.get("run") and self._verb in RUN_VERBS:
                 self.run = str(answer["run"])
                 answer["state"] = await self._finish(controller, RunId(self.run))
@@ -232,7 +234,7 @@ class StandaloneCommand:
             follower = Follower(
                 reader,
                 run_id,
-                after=self._request.get("head", 0),
+                after=self._after,
                 waits_for=lambda: str(
                     run_row(context.runs[run_id], context.observed, context.blocked_reasons())["waits_for"]
                 ),

@@ -1,16 +1,15 @@
 """Asks a DNS provider: from this process, or for a remote client, which has no credentials, from the controller."""
 
 import asyncio
-from collections.abc import Callable, Coroutine, Mapping
-from typing import Any, TypeVar
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.policy_source import policy_of
-from failover.model.api import Route
+from failover.model.api import Q, Route
 from failover.model.policy import Policy
 
-Q = TypeVar("Q", bound=Mapping[str, Any])
 Answer = dict[str, Any]
 
 

@@ -4,12 +4,12 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from functools import partial
-from typing import Any
 
 from failover.controller.decisions.automation import AutomationLoop
 from failover.controller.decisions.check_commands import CheckCommands
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.remote_commands import RemoteCommands, require_leader
+from failover.controller.decisions.verbs import read_message
 from failover.controller.journal_reader import JournalReader
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.own_vantage import OwnVantage
@@ -21,6 +21,7 @@ from failover.controller.runs.halted_runs import resume_or_abort
 from failover.controller.runs.resolver_checks import ResolverWatch
 from failover.controller.runs.runner import Runner
 from failover.controller.standby import hand_over, leave_if_left_behind
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.leadership import Leadership
 from failover.controller.state.observation_queue import Inbox
@@ -38,7 +39,7 @@ from failover.controller.watches.journal_heads import JournalHeadWatch
 from failover.controller.watches.object_watch import ObjectWatch
 from failover.controller.watches.overwritten import OverwrittenScaleWatch
 from failover.health import Inputs, initial_state, judge, restart_warm_up
-from failover.model.api import ROUTES
+from failover.model import api
 from failover.model.codec import to_plain
 from failover.model.errors import Conflict, StoreDoubt, StoreError
 from failover.model.ids import ApplicationName, ClusterName, VantageName, ZoneName
@@ -105,7 +106,7 @@ class Controller:
         self.runner = Runner(self.context)
         self.resolvers = ResolverWatch(self.context)
         self.commands = Commands(self.context, self.runner, lambda: self.definitions, alone=alone)
-        self.remote = RemoteCommands(self.context, self.command)
+        self.remote = RemoteCommands(self.context, self.execute)
         self._comparison, self._unserved = Comparison(self.context), Unserved()
         self.outlook = Outlook(self.context)
         self.notifications = Dispatcher(self.context, ports.sender, pace.tick_s)
@@ -171,15 +172,19 @@ class Controller:
         """Accept a heartbeat that a cluster sent (H)."""
         return self.inbox.beat(cluster, boot_id, sequence, self.context.now())
 
-    async def command(self, request: dict[str, Any]) -> dict[str, Any]:
+    async def command(self, message: api.Data) -> api.Data:
+        """Carry out a message of the local socket."""
+        return await self.execute(*read_message(message))
+
+    async def execute(self, route: api.Route[api.Q], request: api.Q, caller: Caller) -> api.Data:
         """Carry out a person's command. It is durable, and in `status`, when this returns."""
         context = self.context
-        before, route = (context.journal.head, context.people_version), ROUTES.get(str(request.get("verb")))
-        if self.ports.replica is not None and not self._alone and route is not None and route.leader:
+        before = (context.journal.head, context.people_version)
+        if self.ports.replica is not None and not self._alone and route.leader:
             require_leader(context)
         try:
-            answer = await self.commands.execute(request)
-            if request.get("verb") == "resume" and self._fence_is_newer():
+            answer = await self.commands.execute(route, request, caller)
+            if route is api.RESUME and self._fence_is_newer():
                 await self.lead_anew()
             return answer
         finally:

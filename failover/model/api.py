@@ -3,8 +3,9 @@
 Requests are refused if they have an unknown field. Answers may gain fields.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NotRequired, TypedDict, TypeVar
+from typing import Any, Generic, NotRequired, TypedDict, TypeVar, dataclass_transform
 
 from failover.model.user import Role
 
@@ -14,51 +15,68 @@ SMALL_BYTES, LARGE_BYTES = 1 << 20, 32 << 20
 ENTRIES_MAX = 2000
 Data = dict[str, Any]
 """A value of the model as plain data, as `-o json` prints it."""
-Q = TypeVar("Q")
 
 
-class Nothing(TypedDict):
+@dataclass_transform(kw_only_default=True, frozen_default=True)
+class Request:
+    """Every subclass is a frozen dataclass. `vars()` holds the fields that were given, and a client sends only those."""
+
+    def __init_subclass__(cls) -> None:
+        dataclass(frozen=True, kw_only=True, init=False)(cls)
+
+    def __init__(self, **given: Any) -> None:
+        vars(self).update(given)
+
+
+Q = TypeVar("Q", bound=Request)
+
+
+class Nothing(Request):
     """No fields."""
 
 
-class Said(TypedDict, total=False):
+class Said(Request):
     """`reason`: the journal keeps it."""
 
-    reason: str
+    reason: str = ""
 
 
-class WithSecrets(Said, total=False):
+class WithSecrets(Said):
     """`secrets`: bodies of the Secrets whose digests were pushed. They stay in the controller's memory."""
 
-    secrets: list[str]
+    secrets: Sequence[str] = ()
 
 
-class Planning(WithSecrets, total=False):
+class Planning(WithSecrets):
     """`kind`: of the run. `looks`: runs under way do not refuse the plan. `cluster`: the one that a prune empties."""
 
-    kind: str
-    domain: str
-    cluster: str
-    applications: list[str]
-    overrides: list[str]
-    assume_down: list[str]
-    replace: list[str]
-    moves: int
-    previous: bool
-    strict: bool
-    looks: bool
+    kind: str = "evacuation"
+    domain: str = ""
+    cluster: str = ""
+    applications: Sequence[str] = ()
+    overrides: Sequence[str] = ()
+    assume_down: Sequence[str] = ()
+    replace: Sequence[str] = ()
+    moves: int = 0
+    previous: bool = False
+    strict: bool = False
+    looks: bool = False
 
 
 class Starting(Planning):
     """`hash`: of the plan that was shown; another plan is refused. `last_run`: as that answer had it."""
 
     hash: str
-    last_run: NotRequired[str]
+    last_run: str | None = None
 
 
 class Applying(WithSecrets):
     plan: Data
     hash: str
+
+    @property
+    def kind(self) -> str:
+        return str(self.plan.get("run_kind", Planning.kind))
 
 
 class OnRun(WithSecrets):
@@ -69,51 +87,51 @@ class Approving(OnRun):
     hash: str
 
 
-class OnTarget(Said, total=False):
+class OnTarget(Said):
     """`target`: a domain, or `vantage/NAME`. `identity`: accept a rebuilt cluster."""
 
-    target: str
-    identity: bool
+    target: str = ""
+    identity: bool = False
 
 
-class Surviving(TypedDict, total=False):
-    domains: list[str]
-    pairs: bool
+class Surviving(Request):
+    domains: Sequence[str] = ()
+    pairs: bool = False
 
 
-class Leaving(TypedDict):
+class Leaving(Request):
     cluster: str
-    gone: NotRequired[bool]
-    cascade: NotRequired[bool]
+    gone: bool = False
+    cascade: bool = False
 
 
-class Trial(TypedDict, total=False):
-    name: str
-    hold_s: float
+class Trial(Request):
+    name: str = ""
+    hold_s: float = 0.0
 
 
-class OfApplication(TypedDict, total=False):
-    application: str
+class OfApplication(Request):
+    application: str = ""
 
 
-class Zones(TypedDict, total=False):
-    zones: list[str]
+class Zones(Request):
+    zones: Sequence[str] = ()
 
 
-class OfZone(TypedDict):
+class OfZone(Request):
     zone: str
 
 
 class Preparing(OfZone):
     """`create`: the missing checks that were shown, each by its `for`. If another is missing, none is created."""
 
-    create: list[str]
+    create: Sequence[str]
 
 
-class Revision(TypedDict, total=False):
+class Revision(Request):
     """0 for the policy in force."""
 
-    revision: int
+    revision: int = 0
 
 
 class Pushing(Said):
@@ -121,19 +139,19 @@ class Pushing(Said):
 
     bundle: Data
     base: int
-    restores_tokens: NotRequired[bool]
+    restores_tokens: bool = False
 
 
-class Detaching(Said, total=False):
+class Detaching(Said):
     """Without `others_are_dead` it is only checked."""
 
-    others_are_dead: bool
+    others_are_dead: bool = False
 
 
-class Page(TypedDict, total=False):
-    after: int
-    run: str
-    limit: int
+class Page(Request):
+    after: int = 0
+    run: str | None = None
+    limit: int = ENTRIES_MAX
 
 
 class Hello(TypedDict):

@@ -11,7 +11,7 @@ import msgspec
 
 from failover.controller.state.deletions import DELETIONS_KEY
 from failover.controller.state.releases import RELEASE_KEY
-from failover.model.api import ENTRIES_MAX
+from failover.model.api import ENTRIES_MAX, Page
 from failover.model.ports import Store, StoreReader
 from failover.store.reader import open_reader
 
@@ -43,16 +43,16 @@ class StoreReads:
 
         return await self._share("standing", head, lambda: self._in_thread(self._quick, read))
 
-    async def journal(self, *, after: int = 0, run: str | None = None, limit: int = ENTRIES_MAX) -> bytes:
+    async def journal(self, page: Page) -> bytes:
         def read(reader: StoreReader) -> dict[str, Any]:
             rows = reader.entries(
-                after=min(max(after, 0), 2**62), run=run, limit=min(max(limit, 1), ENTRIES_MAX)
+                after=min(max(page.after, 0), 2**62), run=page.run, limit=min(max(page.limit, 1), ENTRIES_MAX)
             )
             return {"entries": [{key: value for key, value in row.items() if key != "entry"} for row in rows]}
 
         return await self._in_thread(self._slow, read)
 
-    async def deployed(self, application: str = "") -> bytes:
+    async def deployed(self, application: str) -> bytes:
         found = await self._store.get(f"{RELEASE_KEY}{application}" if application else DELETIONS_KEY)
         return (found or (0, "null"))[1].encode()
 

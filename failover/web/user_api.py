@@ -14,6 +14,7 @@ from aiohttp import web
 
 from failover.controller.decisions.permissions import require_route
 from failover.controller.decisions.remote_commands import without_store
+from failover.controller.decisions.verbs import read_request
 from failover.model import api
 from failover.model.codec import to_plain
 from failover.model.errors import (
@@ -95,7 +96,9 @@ class UserApi:
         if route is api.DEPLOYED and not user.owns_policy:
             raise NotPermitted(f"{user.name} may not read deploys: that needs an admin of the whole fleet")
         if route.method == "GET":
-            return await self._read(route, user, typed(dict(request.query), route, strict=False))
+            return await self._read(
+                route, user, read_request(route, known_fields(dict(request.query), route), strict=False)
+            )
         request_id = request.headers.get(api.REQUEST_HEADER, "")
         if route.changes and not _REQUEST_ID.fullmatch(request_id):
             raise UsageError(
@@ -105,22 +108,19 @@ class UserApi:
             raise Rejection(429, f"{user.name} has {COMMANDS_PER_USER} commands under way already")
         self._under_way[user.name] += 1
         try:
-            fields = typed(
-                await body_of(request, api.SMALL_BYTES if user.role is Role.VIEWER else route.bytes_max),
-                route,
-            )
-            return await self._controller.remote.execute(user, route, fields, request_id)
+            fields = await body_of(request, api.SMALL_BYTES if user.role is Role.VIEWER else route.bytes_max)
+            return await self._controller.remote.execute(user, route, known_fields(fields, route), request_id)
         except NotLeader as error:
             raise type(error)(str(error), holder=await self._leader()) from None
         finally:
             self._under_way[user.name] -= 1
 
-    async def _read(self, route: api.Route[Any], user: User, fields: dict[str, Any]) -> Any:
+    async def _read(self, route: api.Route[Any], user: User, request: api.Request) -> Any:
         controller, head = self._controller, self._controller.journal_head
-        if route is api.JOURNAL:
-            return await self._reads.journal(**fields)
-        if route is api.DEPLOYED:
-            return await self._reads.deployed(**fields)
+        if isinstance(request, api.Page):
+            return await self._reads.journal(request)
+        if isinstance(request, api.OfApplication):
+            return await self._reads.deployed(request.application)
         if route is not api.HELLO:
             return await (self._reads.status if route is api.STATUS else self._reads.standing)(head)
         name, acting = controller.ports.identity.holder, controller.acting
@@ -167,18 +167,15 @@ async def body_of(request: web.Request, bytes_max: int) -> dict[str, Any]:
         raise UsageError(f"the request is no JSON object: {one_line(error, 200)}") from None
 
 
-def typed(fields: dict[str, Any], route: api.Route[Any], *, strict: bool = True) -> dict[str, Any]:
-    """The fields, if they fit the route's type. Raises UsageError."""
+def known_fields(fields: dict[str, Any], route: api.Route[Any]) -> dict[str, Any]:
+    """The fields, if the route's request has each of them. Raises UsageError."""
     if "actor" in fields:
         raise UsageError("a request names no actor: the token says who asks")
-    if unknown := sorted(fields.keys() - route.request.__annotations__.keys()):
+    if unknown := sorted(fields.keys() - route.request.__dataclass_fields__.keys()):
         raise UsageError(
             f"`{route.name}` of this controller has no field {one_line(unknown[0], 60)!r}: the client is newer than the controller"
         )
-    try:
-        return dict(msgspec.convert(fields, route.request, strict=strict))
-    except msgspec.ValidationError as error:
-        raise UsageError(f"this is no `{route.name}` request: {one_line(error, 200)}") from None
+    return fields
 
 
 async def answered(work: Awaitable[Any]) -> web.Response:
@@ -227,7 +224,8 @@ def local_handler(
     async def answer(request: web.Request) -> Any:
         fields = await body_of(request, route.bytes_max)
         own: dict[str, Any] = {key: fields.pop(key) for key in ("actor", "brief") if key in fields}
-        return await carry_out({**typed(fields, route), **own, "verb": route.name})
+        read_request(route, known_fields(fields, route))  # stricter than the reading of a message
+        return await carry_out({**fields, **own, "verb": route.name})
 
     async def handle(request: web.Request) -> web.Response:
         return await answered(answer(request))

@@ -15,6 +15,7 @@ from failover.cli import exit_codes, run_plan
 from failover.cli.commands.zones import dns_prepare
 from failover.cli.exit_codes import Stop
 from failover.controller.zone_preparation import prepare_zone
+from failover.model import api
 from failover.model.errors import TargetError, UsageError
 from failover.policy import load_directory
 from tests.cli.test_dns import TwoProviders, providers
@@ -42,8 +43,8 @@ class Person:
         monkeypatch.setattr(run_plan, "command", self._controller)
         monkeypatch.setattr(run_plan, "show_plan", lambda answer, output: None)
 
-    def _controller(self, place: object, route: Any, request: dict[str, Any], **_: object) -> dict[str, Any]:
-        assert (request["kind"], request["domain"], request["applications"]) == ("adoption", "aws", ["shop"])
+    def _controller(self, place: object, route: Any, request: api.Planning, **_: object) -> dict[str, Any]:
+        assert (request.kind, request.domain, request.applications) == ("adoption", "aws", ["shop"])
         self.verbs.append(route.name)
         return {"refusals": [], "empty": False, "hash": "h"}
 

@@ -9,6 +9,7 @@ from failover.controller.schedule.calendar import Calendar
 from failover.controller.schedule.jobs import JobRefused
 from failover.controller.schedule.time_windows import RETRY_S, Windows
 from failover.lab.virtual import run_virtual
+from failover.model import api
 from failover.model.ids import ApplicationName, ClusterName, ScheduleName
 from failover.model.journal import JobFinished, RunState
 from failover.model.plan import RunKind
@@ -36,7 +37,7 @@ async def add_window(fleet: TwinFleet, *, begins_in_s: float, duration_s: float 
     await fleet.controller.use_policy(
         replace(fleet.policy, applications=(shop,), generation="00000000000000aa")
     )
-    return Windows(fleet.controller.context, fleet.controller.command)
+    return Windows(fleet.controller.context, fleet.controller.execute)
 
 
 async def follow(fleet: TwinFleet, windows: Windows, seconds: float) -> None:
@@ -146,8 +147,8 @@ def test_a_refused_window_does_not_delay_the_others() -> None:
         )
         tried: list[tuple[str, float]] = []
 
-        async def command(request: dict[str, Any]) -> dict[str, Any]:
-            [name] = request["applications"]
+        async def command(route: object, request: api.Starting, caller: object) -> dict[str, Any]:
+            [name] = request.applications
             tried.append((name, context.now().mono))
             if name != "middle" or len(tried) <= 3:
                 raise JobRefused(f"{name} is refused")

@@ -13,8 +13,8 @@ from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.oracles import ORACLES
 from failover.lab.simulation.scenario_file import known_scripts
 from failover.model.records import CAPABILITIES, ZoneCapabilities
-from failover.web.openapi import openapi_text
 from tests.project.command_tables import command_tables, shared_options
+from tests.project.openapi import openapi_text
 from tests.project.policy_tables import field_tables
 from tests.simulation.mutants.catalog import MUTANTS
 

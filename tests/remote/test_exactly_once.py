@@ -73,7 +73,7 @@ def test_each_command_takes_effect_once_or_is_reported_as_not_done(shop: Shop, l
     def give(number: int) -> bool:
         route = (api.PAUSE, api.CORDON, api.RESUME, api.UNCORDON, api.ACK)[number % 5]
         try:
-            Remote(context).call(route, {"target": "region/west", "reason": f"command {number}"})
+            Remote(context).call(route, api.OnTarget(target="region/west", reason=f"command {number}"))
         except Stop as error:
             assert "not known" not in error.sentence  # noqa: PT017
             return False

@@ -9,7 +9,6 @@ import select
 import ssl
 import threading
 import time
-from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import cache
@@ -78,7 +77,7 @@ class Remote:
     @property
     def hello(self) -> api.Hello:
         """Raises Stop."""
-        hello: api.Hello = self._hello or self.call(api.HELLO, {})
+        hello: api.Hello = self._hello or self.call(api.HELLO, api.Nothing())
         return hello
 
     def answering(self) -> dict[str, api.Hello]:
@@ -89,15 +88,16 @@ class Remote:
             one.connection.close()
         return {one.url: one.hello for one in lines}
 
-    def call(self, route: api.Route[Any], request: Mapping[str, Any], *, patient: bool = True) -> Any:
+    def call(self, route: api.Route[api.Q], request: api.Q, *, patient: bool = True) -> Any:
         """The answer. `patient`: wait for a new leader. Raises Stop."""
-        body = json.dumps(request).encode() if route.method == "POST" else None
+        fields = vars(request)
+        body = json.dumps(fields).encode() if route.method == "POST" else None
         if len(body or b"") > route.bytes_max:
             raise Stop(
                 exit_codes.USAGE,
                 f"nothing was sent: the request has {len(body or b'') >> 20} MiB, and a controller takes {route.bytes_max >> 20} MiB",
             )
-        path = route.path + (f"?{urlencode(request)}" if request and body is None else "")
+        path = route.path + (f"?{urlencode(fields)}" if fields and body is None else "")
         attempt = _Attempts(route, secrets.token_urlsafe(16))
         try:
             while True:

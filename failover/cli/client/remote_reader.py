@@ -23,34 +23,33 @@ class RemoteReader:
     def close(self) -> None:
         """The connection stays for the rest of the command."""
 
-    def _get(self, route: api.Route[Any], **query: Any) -> Any:
+    def _get(self, route: api.Route[api.Q], query: api.Q) -> Any:
         return self._remote.call(route, query, patient=self._patient)
 
     def document(self, key: str) -> Any:
         if key.partition("/")[0] in ("releases", "deletions"):
-            return self._get(api.DEPLOYED, application=key.partition("/")[2])
+            return self._get(api.DEPLOYED, api.OfApplication(application=key.partition("/")[2]))
         if key != "status":
             raise NoStore(f"the document {key} can be read only on a controller's machine")
-        return self._get(api.STATUS)
+        return self._get(api.STATUS, api.Nothing())
 
     def leader(self) -> dict[str, Any] | None:
-        found: dict[str, Any] | None = self._get(api.STANDING)["leader"]
+        found: dict[str, Any] | None = self._get(api.STANDING, api.Nothing())["leader"]
         return found
 
     def head(self) -> tuple[int, str]:
-        sequence, digest = self._get(api.STANDING)["head"]
+        sequence, digest = self._get(api.STANDING, api.Nothing())["head"]
         return int(sequence), str(digest)
 
     def install_id(self) -> str:
-        return str(self._get(api.STANDING)["install_id"])
+        return str(self._get(api.STANDING, api.Nothing())["install_id"])
 
     def entries(self, *, after: int = 0, run: str | None = None, limit: int = 10_000) -> list[dict[str, Any]]:
         found: list[dict[str, Any]] = []
         while len(found) < limit:
             asked = min(api.ENTRIES_MAX, limit - len(found))
-            page = self._get(api.JOURNAL, after=after, limit=asked, **({} if run is None else {"run": run}))[
-                "entries"
-            ]
+            query = api.Page(after=after, limit=asked, **({} if run is None else {"run": run}))
+            page = self._get(api.JOURNAL, query)["entries"]
             found += [{**row, "entry": json.loads(row["text"])} for row in page]
             if len(page) < asked:
                 break

@@ -8,9 +8,8 @@ import json
 import select
 import socket
 import time
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from failover.cli import exit_codes
 from failover.cli.directories import Place, actor
@@ -18,10 +17,8 @@ from failover.cli.exit_codes import Stop
 from failover.cli.refusals import stop_for
 from failover.cli.render import print_message
 from failover.cli.turns import end_turn, is_anothers_turn, take_turn
-from failover.model.api import SMALL_BYTES, Route
+from failover.model.api import APPLY, SMALL_BYTES, START, Q, Route
 from failover.store.reader import NoStore, has_store, open_reader
-
-Q = TypeVar("Q", bound=Mapping[str, Any])
 
 SOCKET_NAME = "control.sock"
 OPENS_WITHIN_S = 2.0
@@ -55,7 +52,12 @@ class Unreachable(Exception):
     """No controller answers on the socket; `str()` says how."""
 
 
-def ask_controller(state: Path, request: dict[str, Any]) -> dict[str, Any]:
+def message_of(route: Route[Q], request: Q) -> dict[str, Any]:
+    """A command as it goes over the socket."""
+    return {**vars(request), "verb": route.name, "actor": actor()}
+
+
+def ask_controller(state: Path, message: dict[str, Any]) -> dict[str, Any]:
     """Send one command over the socket. Raises Unreachable, or Stop with the exit code for its answer.
 
     A command may take long, because the controller reads every cluster first. Pings tell a busy controller from a frozen one.
@@ -63,12 +65,10 @@ def ask_controller(state: Path, request: dict[str, Any]) -> dict[str, Any]:
     _wait_for_controller(state)
     connection = _UnixConnection(state / SOCKET_NAME, ANSWER_S)
     try:
-        path, body = "/v1/commands", json.dumps(request)
-        if len(body) > SMALL_BYTES or request["verb"].startswith("policy-"):
-            path, body = (
-                f"{path}/{request['verb']}",
-                json.dumps({key: value for key, value in request.items() if key != "verb"}),
-            )
+        path, body, fields = "/v1/commands", json.dumps(message), dict(message)
+        verb = fields.pop("verb")
+        if len(body) > SMALL_BYTES or verb.startswith("policy-"):
+            path, body = f"{path}/{verb}", json.dumps(fields)
         connection.request("POST", path, body, {"Content-Type": "application/json"})
         while not select.select([connection.sock], [], [], PATIENCE_S)[0]:
             _ping(state)
@@ -132,24 +132,17 @@ def command(
         return dict(remote_of(place.remote).call(route, request))
     if (
         route.bytes_max > SMALL_BYTES
-        and (size := len(json.dumps(request))) > route.bytes_max
-        and route.name != "apply"
+        and (size := len(json.dumps(vars(request)))) > route.bytes_max
+        and route is not APPLY
     ):
         raise Stop(
             exit_codes.USAGE,
             f"nothing was sent: the request has {size >> 20} MiB, and a controller takes {route.bytes_max >> 20} MiB",
         )
-    local = {**request, "verb": route.name, "actor": actor(), "brief": route.name in ("start", "apply")}
-    return _on_this_machine(place, local, read_only=read_only, keeps_turn=keeps_turn, after=after)
-
-
-def _on_this_machine(
-    place: Place, request: dict[str, Any], *, read_only: bool, keeps_turn: bool, after: int
-) -> dict[str, Any]:
-    trouble = ""
+    brief, trouble = route in (START, APPLY), ""
     if place.state not in _NOT_ANSWERING:
         try:
-            return ask_controller(place.state, request)
+            return ask_controller(place.state, {**message_of(route, request), "brief": brief})
         except Unreachable as error:
             trouble = str(error)
     beside = is_anothers_turn(place.state) if read_only else not take_turn(place.state)
@@ -162,9 +155,11 @@ def _on_this_machine(
             print_message(why)
         _NOT_ANSWERING[place.state] = why
         from failover.cli.without_controller import run_standalone
+        from failover.controller.state.caller import Caller
 
         unled = not beside and (leader is None or _lease_left(leader) <= 0)
-        return {**run_standalone(place, {**request, "unled": unled, "head": after}), "alone": True}
+        caller = Caller(actor=actor(), brief=brief, unled=unled)
+        return {**run_standalone(place, route, request, caller, after=after), "alone": True}
     finally:
         if not keeps_turn:
             end_turn(place.state)

@@ -227,7 +227,7 @@ def _on_run(route: api.Route[api.OnRun]) -> Callable[..., None]:
 
         place, request = place_of(state, policies, take_over), api.OnRun(run=run, reason=reason)
         if route is api.RESUME_RUN and (found := secrets_for_run(place, run)):
-            request["secrets"] = found
+            request = api.OnRun(run=run, reason=reason, secrets=found)
         _act_on_run(route, request, place, wait=wait)
 
     return act_on_run

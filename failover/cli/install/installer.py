@@ -396,7 +396,7 @@ class Installer:
                 return
         try:
             hello = (
-                Remote(context).call(api.HELLO, {}, patient=False)
+                Remote(context).call(api.HELLO, api.Nothing(), patient=False)
                 if not any(waiting) and (context := self._context())
                 else None
             )

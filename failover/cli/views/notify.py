@@ -3,7 +3,7 @@
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client.sending import Unreachable, ask_controller, command
+from failover.cli.client.sending import Unreachable, ask_controller, command, message_of
 from failover.cli.directories import Place, actor
 from failover.model import api
 
@@ -15,7 +15,7 @@ def try_notifiers(place: Place, name: str, *, hold_s: float, output: render.Form
     """Returns the exit code."""
     try:
         request = api.Trial(name=name, hold_s=hold_s)
-        local = {**request, "verb": api.NOTIFY_TEST.name, "actor": actor()}
+        local = message_of(api.NOTIFY_TEST, request)
         results = (
             command(place, api.NOTIFY_TEST, request) if place.remote else ask_controller(place.state, local)
         )["results"]

@@ -1,21 +1,22 @@
 """The commands that try something with the controller's own network and credentials, and change no cluster and no published name."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any
 
+from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.live_check import check_live, check_members
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.notifications.trial import send_trials
 from failover.controller.probe_round import probe_round
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.zone_checks import Decided, zone_status, zone_verification
 from failover.controller.zone_discovery import discover
 from failover.controller.zone_preparation import prepare_zone
 from failover.controller.zone_selftest import selftest
+from failover.model import api
 from failover.model.errors import UsageError
 from failover.status.document import Status
 
-Request = dict[str, Any]
 HOLD_MAX_S = 240.0
 
 
@@ -24,34 +25,37 @@ class CheckCommands:
 
     def __init__(self, context: Context, notifications: Dispatcher, status: Callable[[], Status]) -> None:
         self._context, self._notifications, self._status = context, notifications, status
-        self.verbs: dict[str, Callable[[Request], Awaitable[dict[str, Any]]]] = {
-            "notify-test": self._notify_test,
-            "probe": lambda _: probe_round(context.policy),
-            "check-live": self._check_live,
-            "zone-status": self._zones,
-            "zone-verify": self._zones,
-            "zone-discover": lambda request: discover(context.policy, request["zone"]),
-            "zone-checks": lambda request: prepare_zone(context.policy, request["zone"]),
-            "zone-prepare": lambda request: prepare_zone(context.policy, request["zone"], request["create"]),
-            "zone-selftest": lambda request: selftest(context.policy, request["zone"]),
+        self.verbs: Verbs = {
+            **verb(api.NOTIFY_TEST, self.notify_test),
+            **verb(api.PROBE, lambda *_: probe_round(context.policy)),
+            **verb(api.CHECK_LIVE, self.check_live),
+            **verb(api.ZONE_STATUS, lambda request, _: self._zones(zone_status, request)),
+            **verb(api.ZONE_VERIFY, lambda request, _: self._zones(zone_verification, request)),
+            **verb(api.ZONE_DISCOVER, lambda request, _: discover(context.policy, request.zone)),
+            **verb(api.ZONE_CHECKS, lambda request, _: prepare_zone(context.policy, request.zone)),
+            **verb(
+                api.ZONE_PREPARE,
+                lambda request, _: prepare_zone(context.policy, request.zone, request.create),
+            ),
+            **verb(api.ZONE_SELFTEST, lambda request, _: selftest(context.policy, request.zone)),
         }
 
-    async def _notify_test(self, request: Request) -> dict[str, Any]:
+    async def notify_test(self, request: api.Trial, caller: Caller) -> api.Data:
         """Tests notifiers as the policy names them now."""
         context, ports = self._context, self._context.ports
         if ports.sender is None:
             raise UsageError("this controller sends no notifications")
         await context.releases.read_files()
-        name, hold_s = str(request.get("name", "")), min(float(request.get("hold_s", 0)), HOLD_MAX_S)
+        name, hold_s = request.name, min(request.hold_s, HOLD_MAX_S)
         results = await send_trials(
-            context.policy, ports.sender, ports.clock, name=name, actor=request["actor"], hold_s=hold_s
+            context.policy, ports.sender, ports.clock, name=name, actor=caller.actor, hold_s=hold_s
         )
         for one in results:
             if one["resolved"]:
                 self._notifications.passed_test(one["notifier"])
         return {"results": results}
 
-    async def _check_live(self, _: Request) -> dict[str, Any]:
+    async def check_live(self, request: api.Nothing, caller: Caller) -> api.Data:
         context = self._context
         found = await check_live(context.policy, self._status(), context.releases.manifests.values())
         replica = context.ports.replica
@@ -59,10 +63,8 @@ class CheckCommands:
             "results": found + (check_members(context.policy, await replica.members()) if replica else [])
         }
 
-    async def _zones(self, request: Request) -> dict[str, Any]:
-        context, check = self._context, zone_status if request["verb"] == "zone-status" else zone_verification
+    async def _zones(self, check: Callable[..., Awaitable[object]], request: api.Zones) -> api.Data:
+        context = self._context
         return {
-            "results": await check(
-                context.policy, request.get("zones", ()), lambda: Decided(runs=context.history.runs)
-            )
+            "results": await check(context.policy, request.zones, lambda: Decided(runs=context.history.runs))
         }

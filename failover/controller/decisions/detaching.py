@@ -3,10 +3,12 @@
 import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from failover.controller.fence_sweep import FAR_ABOVE
+from failover.controller.state.caller import Caller
 from failover.controller.state.operator_state import PEOPLE_KEY, Pause
+from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.reasons import Refusal
 from failover.model.text import one_line
@@ -20,16 +22,16 @@ class Detaching:
 
     def __init__(self, controller: "Controller", make_store: Callable[[int, dict[str, str]], None]) -> None:
         self._controller, self._make_store = controller, make_store
-        self._answer: dict[str, Any] | None = None
+        self._answer: api.Data | None = None
         self._lock = asyncio.Lock()
         self.done = asyncio.Event()
 
-    async def detach(self, request: dict[str, Any]) -> dict[str, Any]:
+    async def detach(self, request: api.Detaching, caller: Caller) -> api.Data:
         """Without `others_are_dead` it only checks. Raises UsageError, Refused, StoreError."""
         async with self._lock:
-            return self._answer or await self._detach(request)
+            return self._answer or await self._detach(request, caller)
 
-    async def _detach(self, request: dict[str, Any]) -> dict[str, Any]:
+    async def _detach(self, request: api.Detaching, caller: Caller) -> api.Data:
         controller, context = self._controller, self._controller.context
         if controller.ports.replica is None:
             raise UsageError("this controller's store is not on etcd, or was detached already")
@@ -48,14 +50,12 @@ class Detaching:
             "lacks": max(0, context.proven_head - head),
             "epoch": epoch + 1,
         }
-        if not request.get("others_are_dead"):
+        if not request.others_are_dead:
             return answer
-        reason = one_line(
-            f"the store was detached{': ' + request['reason'] if request.get('reason') else ''}"
-        )
+        reason = one_line(f"the store was detached{': ' + request.reason if request.reason else ''}")
         people = replace(
             context.operator_state,
-            pause=Pause(by=request["actor"], reason=reason, at=context.now().wall),
+            pause=Pause(by=caller.actor, reason=reason, at=context.now().wall),
             doubt_resolved_at_head=max(head, context.proven_head),
         )
         context.leadership.barred = "its store was detached"
@@ -64,7 +64,7 @@ class Detaching:
             self._answer = answer
         finally:
             context.leadership.barred = context.leadership.barred if self._answer else ""
-        context.emit_event("store.detached", f"{request['actor']} has detached the store at entry {head}")
+        context.emit_event("store.detached", f"{caller.actor} has detached the store at entry {head}")
         self.done.set()
         return answer
 

@@ -4,15 +4,15 @@ A pause takes effect before it is journaled, and its end is journaled before it 
 the person gets an error and automation stays paused.
 """
 
-from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import datetime
-from typing import Any
 
+from failover.controller.decisions.verbs import Verbs, verb
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.operator_state import Pause
-from failover.controller.state.receipts import receipt
 from failover.health import lift_freeze, release_hold_down
+from failover.model import api
 from failover.model.codec import to_plain
 from failover.model.errors import UsageError
 from failover.model.ids import Domain, DomainKind, Subject, VantageName
@@ -20,8 +20,6 @@ from failover.model.journal import PersonSaid
 from failover.model.policy import Fleet
 from failover.model.snapshot import VANTAGE, Cordon
 from failover.planner.witnesses import blind_vantages, lost_by_cordon
-
-Request = dict[str, Any]
 
 
 def find_domain(fleet: Fleet, text: str) -> Domain:
@@ -40,7 +38,7 @@ def find_domain(fleet: Fleet, text: str) -> Domain:
     )
 
 
-async def complete_release(context: Context, answer: dict[str, Any], at: datetime) -> None:
+async def complete_release(context: Context, answer: api.Data, at: datetime) -> None:
     """Ends the pause or the cordon that a command journaled at this time has ended, if a crash came before it took effect."""
     state = before = context.operator_state
     if "pause" in answer.get("ended", ()) and state.pause is not None and state.pause.at <= at:
@@ -56,33 +54,30 @@ class HoldCommands:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self.verbs: dict[str, Callable[[Request], Awaitable[dict[str, Any]]]] = {
-            "pause": self._pause,
-            "resume": self._resume,
-            "ack": self._ack,
-            "cordon": self._cordon,
-            "uncordon": self._uncordon,
+        self.verbs: Verbs = {
+            **verb(api.PAUSE, self.pause),
+            **verb(api.RESUME, self.resume),
+            **verb(api.ACK, self.ack),
+            **verb(api.CORDON, self.cordon),
+            **verb(api.UNCORDON, self.uncordon),
         }
 
-    async def _say(self, request: Request, answer: dict[str, Any], target: str = "") -> dict[str, Any]:
+    async def _say(
+        self, name: str, request: api.Said, caller: Caller, answer: api.Data, target: str = ""
+    ) -> api.Data:
         """Journals the command, and returns its answer."""
-        said = PersonSaid(
-            verb=str(request["verb"]),
-            target=target,
-            actor=str(request["actor"]),
-            reason=str(request.get("reason", "")),
-        )
-        await self._context.append([("", said), *receipt(request, answer)])
+        said = PersonSaid(verb=name, target=target, actor=caller.actor, reason=request.reason)
+        await self._context.append([("", said), *caller.receipt(answer)])
         return answer
 
-    async def _pause(self, request: Request) -> dict[str, Any]:
+    async def pause(self, request: api.OnTarget, caller: Caller) -> api.Data:
         """Stop automation. The pause is durable when this returns (I23)."""
         context = self._context
-        pause = Pause(by=str(request["actor"]), reason=str(request.get("reason", "")), at=context.now().wall)
+        pause = Pause(by=caller.actor, reason=request.reason, at=context.now().wall)
         await context.save_people(replace(context.operator_state, pause=pause))
-        return await self._say(request, {"paused": to_plain(pause)})
+        return await self._say("pause", request, caller, {"paused": to_plain(pause)})
 
-    async def _resume(self, request: Request) -> dict[str, Any]:
+    async def resume(self, request: api.OnTarget, caller: Caller) -> api.Data:
         """End a pause, a freeze and a required review: a person has reviewed the cause."""
         context = self._context
         ended = [
@@ -102,27 +97,23 @@ class HoldCommands:
             doubt_resolved_at_head=reviewed_head,
             patience_from=context.now().wall,
         )
-        answer = await self._say(request, {"ended": ended}, ",".join(ended))
+        answer = await self._say("resume", request, caller, {"ended": ended}, ",".join(ended))
         await context.save_people(people)
         context.health = lift_freeze(context.health, context.now())
         context.doubt = ""
         return answer
 
-    async def _ack(self, request: Request) -> dict[str, Any]:
+    async def ack(self, request: api.OnTarget, caller: Caller) -> api.Data:
         """Release hold-downs, of one domain or of all, and end the pause after failed runs.
 
         `identity`: accept that the named cluster was rebuilt and has a new identity.
         """
-        context = self._context
-        target = str(request.get("target", ""))
-        if request.get("identity"):
-            return await self._accept_identity(request, target)
-        entries = (
-            context.policy.fleet.clusters_in(find_domain(self._context.policy.fleet, target))
-            if target
-            else ()
-        )
-        answer = await self._say(request, {"released": target or "all"}, target)
+        context, target = self._context, request.target
+        if request.identity:
+            return await self._accept_identity(request, caller)
+        fleet = context.policy.fleet
+        entries = fleet.clusters_in(find_domain(fleet, target)) if target else ()
+        answer = await self._say("ack", request, caller, {"released": target or "all"}, target)
         await context.save_people(replace(context.operator_state, patience_from=context.now().wall))
         if not target:
             context.health = release_hold_down(context.health, None)
@@ -130,8 +121,8 @@ class HoldCommands:
             context.health = release_hold_down(context.health, Subject(cluster=entry.name))
         return answer
 
-    async def _accept_identity(self, request: Request, target: str) -> dict[str, Any]:
-        context, domain = self._context, find_domain(self._context.policy.fleet, target)
+    async def _accept_identity(self, request: api.OnTarget, caller: Caller) -> api.Data:
+        context, domain = self._context, find_domain(self._context.policy.fleet, request.target)
         entries = context.policy.fleet.clusters_in(domain)
         if domain.kind is not DomainKind.CLUSTER or len(entries) != 1:
             raise UsageError(f"--identity takes one cluster; {domain} is not a cluster")
@@ -140,13 +131,12 @@ class HoldCommands:
         if not uid:
             raise UsageError(f"{entries[0].name} has the same identity as before; there is nothing to accept")
         answer = await self._say(
-            request, {"accepted": uid, "cluster": entries[0].name}, f"{domain} identity {uid}"
+            "ack", request, caller, {"accepted": uid, "cluster": entries[0].name}, f"{domain} identity {uid}"
         )
         context.observed.accept_identity(entries[0].name, uid)
         return answer
 
-    def _cordon_target(self, request: Request) -> str:
-        text = str(request.get("target", ""))
+    def _cordon_target(self, text: str) -> str:
         name = text.removeprefix(VANTAGE)
         if any(vantage.name == name for vantage in self._context.policy.fleet.vantages) and (
             text.startswith(VANTAGE) or not self._context.policy.fleet.find_domains(text)
@@ -165,23 +155,20 @@ class HoldCommands:
         )
         return lost_by_cordon(fleet, blind, VantageName(target.removeprefix(VANTAGE)))
 
-    async def _cordon(self, request: Request) -> dict[str, Any]:
+    async def cordon(self, request: api.OnTarget, caller: Caller) -> api.Data:
         """Obey, and say what is lost by it."""
-        context, target = self._context, self._cordon_target(request)
+        context, target = self._context, self._cordon_target(request.target)
         warnings = self._lost_by_cordon(target)
-        cordon = Cordon(
-            target=target,
-            by=str(request["actor"]),
-            reason=str(request.get("reason", "")),
-            at=context.now().wall,
-        )
+        cordon = Cordon(target=target, by=caller.actor, reason=request.reason, at=context.now().wall)
         await context.save_people(context.operator_state.with_cordon(cordon))
-        return await self._say(request, {"cordoned": target, "warnings": list(warnings)}, target)
+        return await self._say(
+            "cordon", request, caller, {"cordoned": target, "warnings": list(warnings)}, target
+        )
 
-    async def _uncordon(self, request: Request) -> dict[str, Any]:
-        context, target = self._context, self._cordon_target(request)
+    async def uncordon(self, request: api.OnTarget, caller: Caller) -> api.Data:
+        context, target = self._context, self._cordon_target(request.target)
         if all(cordon.target != target for cordon in context.operator_state.cordons):
             raise UsageError(f"{target} is not cordoned")
-        answer = await self._say(request, {"uncordoned": target}, target)
+        answer = await self._say("uncordon", request, caller, {"uncordoned": target}, target)
         await context.save_people(context.operator_state.without_cordon(target))
         return answer

@@ -1,9 +1,9 @@
 """Whether a cluster may leave the fleet: not while DNS names send clients there, nor while a workload runs only there."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from failover.controller.state.context import Context
+from failover.model import api
 from failover.model.dns_names import absolute_name
 from failover.model.errors import UsageError
 from failover.model.ids import ClusterName, Domain, DomainKind
@@ -14,13 +14,13 @@ from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.records.record_changes import clusters_behind
 
 
-def leave(context: Context, request: dict[str, Any]) -> dict[str, Any]:
+def leave(context: Context, request: api.Leaving) -> api.Data:
     """Check whether a cluster may leave. Raises UsageError for an unknown cluster.
 
     Request: `gone` says that the cluster never comes back, so its workloads do not count; `cascade`, that failover's objects
     there are deleted first. Answer: `needed` lists the reasons why it must stay; `left`, the objects that remain in it.
     """
-    cluster = ClusterName(str(request.get("cluster", "")))
+    cluster = ClusterName(request.cluster)
     known = [entry.name for entry in context.policy.fleet.clusters]
     if cluster not in known:
         raise UsageError(f"there is no cluster {cluster!r}; there are {', '.join(known)}")
@@ -28,8 +28,8 @@ def leave(context: Context, request: dict[str, Any]) -> dict[str, Any]:
         run_kind=RunKind.DRAIN, domain=Domain(kind=DomainKind.CLUSTER, name=cluster), sources=(cluster,)
     )
     fleet = view_fleet(context.snapshot(), context.policy, wanted)
-    runs = [] if request.get("gone") else [*_runs_only_there(fleet, cluster)]
-    if (runs or request.get("cascade")) and not context.observed.reads(cluster):
+    runs = [] if request.gone else [*_runs_only_there(fleet, cluster)]
+    if (runs or request.cascade) and not context.observed.reads(cluster):
         runs = ["it cannot be asked now; `--gone` forgets it, if it never comes back"]
     return {"needed": [*_published(fleet, cluster), *runs], "left": list(_left(context, cluster))}
 

@@ -1,10 +1,10 @@
 """Carries out operators' commands. The same code runs inside the controller and in a command without one.
 
-A command is a plain request `{"verb": …, "actor": …, …}` and returns plain data. Refusals are raised as `Refused`.
+A verb takes its request and the caller, and returns plain data. Refusals are raised as `Refused`.
 """
 
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -28,7 +28,7 @@ from failover.controller.decisions.override_hints import (
     rules_to_name,
 )
 from failover.controller.decisions.permissions import require_own
-from failover.controller.decisions.plan_requests import Request, plan_request
+from failover.controller.decisions.plan_requests import plan_request
 from failover.controller.decisions.removing import (
     is_news,
     order,
@@ -49,9 +49,10 @@ from failover.controller.decisions.superseding import (
     superseding,
     taken_over_by,
 )
+from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.runs.runner import Runner
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.controller.state.receipts import receipt
 from failover.controller.state.secret_bodies import require_secrets
 from failover.controller.status.run_rows import outcome_row
 from failover.controller.status.survivability import survivability_row
@@ -60,6 +61,7 @@ from failover.execution.guards.admission import check_applications, check_run, i
 from failover.execution.guards.rules import refuse, wrong_override
 from failover.execution.runs.outcome import differs, outcome_of
 from failover.execution.runs.step_gate import gives_way
+from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import ClusterName, RunId
@@ -106,36 +108,32 @@ class Commands:
         self._definitions = definitions
         self._alone = alone
         self._live_objects = LiveObjectCache(context)
-        self.verbs: dict[str, Callable[[Request], Awaitable[dict[str, Any]]]] = {
-            "plan": self._plan,
-            "survivability": self._survivability,
-            "leave": self._leave,
-            "start": self._start,
-            "apply": self._apply,
-            "approve": self._approve,
-            "abort": self._abort,
-            "resume-run": self._resume_run,
+        self.verbs: Verbs = {
+            **verb(api.PLAN, self.plan),
+            **verb(api.SURVIVABILITY, self.survivability),
+            **verb(api.LEAVE, self.leave),
+            **verb(api.START, self.start),
+            **verb(api.APPLY, self.apply),
+            **verb(api.APPROVE, self.approve),
+            **verb(api.ABORT, self.abort),
+            **verb(api.RESUME_RUN, self.resume_run),
             **HoldCommands(context).verbs,
         }
 
-    async def execute(self, request: Request) -> dict[str, Any]:
+    async def execute(self, route: api.Route[Any], request: api.Request, caller: Caller) -> api.Data:
         """Carry out one command. Raises UsageError, Refused, StoreError."""
-        verb = self.verbs.get(str(request.get("verb", "")))
-        if verb is None:
-            raise UsageError(
-                f"there is no command {request.get('verb')!r}; there are {', '.join(sorted(self.verbs))}"
-            )
-        if not str(request.get("actor", "")):
+        if route.name not in self.verbs:
+            raise UsageError(f"there is no command {route.name!r}; there are {', '.join(sorted(self.verbs))}")
+        if not caller.actor:
             raise UsageError("a command names the person who gives it")
-        said: Request = {key: one_line(request[key]) for key in ("actor", "reason") if key in request}
-        if request["verb"] in ("apply", "resume-run"):
-            self._context.releases.offer_secrets(request.get("secrets", ()))
-        return await verb({**request, **said})
+        if isinstance(request, api.Said):
+            request = replace(request, reason=one_line(request.reason))
+        return await self.verbs[route.name](request, replace(caller, actor=one_line(caller.actor)))
 
     # -- plans ---------------------------------------------------------------------------------------------------------
 
-    async def _plan(self, request: Request) -> dict[str, Any]:
-        found = await self._prepare(request)
+    async def plan(self, request: api.Planning, caller: Caller) -> api.Data:
+        found = await self._prepare(request, caller)
         # Without a controller, a plan is made before the lease is taken.
         refusals = tuple(one for one in found.refusals if not (self._alone and one.code == "lease"))
         shown = self._plan_response(found.plan, refusals, request)
@@ -148,53 +146,51 @@ class Commands:
             "missing_rights": to_plain(found.rights.lacking),
         }
 
-    async def _survivability(self, request: Request) -> dict[str, Any]:
+    async def survivability(self, request: api.Surviving, caller: Caller) -> api.Data:
         """What the loss of each domain would mean now."""
         await self._refresh()
-        asked = [find_domain(self._context.policy.fleet, str(text)) for text in request.get("domains", ())]
+        asked = [find_domain(self._context.policy.fleet, text) for text in request.domains]
         judgement = await self._judgement()
-        found = await self._context.survivability(
-            asked, pairs=bool(request.get("pairs")), judgement=judgement
-        )
+        found = await self._context.survivability(asked, pairs=request.pairs, judgement=judgement)
         return survivability_row(found)
 
-    async def _leave(self, request: Request) -> dict[str, Any]:
+    async def leave(self, request: api.Leaving, caller: Caller) -> api.Data:
         """Whether a cluster may leave the fleet. Changes nothing."""
         await self._refresh()
         return leave(self._context, request)
 
-    async def _start(self, request: Request) -> dict[str, Any]:
+    async def start(self, request: api.Starting, caller: Caller) -> api.Data:
         """Plan again, and start only if the plan is still the one that the person saw (`hash`).
 
         One that supersedes another run is made again once that has stopped: what it changes until then is part of both.
         """
-        found = await self._prepare(request)
+        found = await self._prepare(request, caller)
         taken = (
             ()
             if found.refusals
-            else taken_over_by(found.plan, self._context, plan_request(self._context, request))
+            else taken_over_by(found.plan, self._context, plan_request(self._context, request, caller.actor))
         )
-        require_own(request, found.plan, taken)
+        require_own(caller.user, found.plan, taken)
         if taken:
-            async with superseding(self._context, found.plan, taken, request, self._runner.poke):
-                found = await self._prepare(request, taken)
-                require_own(request, found.plan)
+            async with superseding(self._context, found.plan, taken, caller.actor, self._runner.poke):
+                found = await self._prepare(request, caller, taken)
+                require_own(caller.user, found.plan)
                 found.require_allowed()
-                return await self._open(found.plan, found.asked, request, taken)
-        expected = str(request.get("hash", ""))
-        if expected and found.plan.hash != expected:
-            sentence = f"the fleet changed since this plan was shown{came_between(self._context, found.plan, request.get('last_run'))}; review the new plan"
+                return await self._open(found.plan, found.asked, request, caller, taken)
+        if request.hash and found.plan.hash != request.hash:
+            sentence = f"the fleet changed since this plan was shown{came_between(self._context, found.plan, request.last_run)}; review the new plan"
             raise Refused([refuse("stale-plan", sentence, f"now={found.plan.short_hash}")])
         found.require_allowed()
-        return await self._open(found.plan, found.asked, request)
+        return await self._open(found.plan, found.asked, request, caller)
 
-    async def _apply(self, request: Request) -> dict[str, Any]:
+    async def apply(self, request: api.Applying, caller: Caller) -> api.Data:
         """Carry out a plan from a file, if all of its assumptions still hold."""
+        self._context.releases.offer_secrets(request.secrets)
         try:
-            plan: Plan = from_plain(Plan, request.get("plan"))
+            plan: Plan = from_plain(Plan, request.plan)
         except DecodeError as error:
             raise UsageError(f"this is not a plan of this version: {error}") from None
-        if str(request.get("hash", plan.hash)) != plan.hash:
+        if not caller.means(request.hash, plan.hash):
             raise UsageError(
                 "this plan was edited after it was made (its hash does not match); make a new one"
             )
@@ -213,11 +209,13 @@ class Commands:
                 f"this plan names {', '.join(plan.sources)} as {plan.domain}: it was made for another fleet"
             )
         taken = taken_over_by(plan, context, request_of(plan))
-        require_own(request, plan, taken)
-        async with superseding(context, plan, taken, request, self._runner.poke):
-            return await self._apply_now(plan, request, taken)
+        require_own(caller.user, plan, taken)
+        async with superseding(context, plan, taken, caller.actor, self._runner.poke):
+            return await self._apply_now(plan, request, caller, taken)
 
-    async def _apply_now(self, plan: Plan, request: Request, taken: tuple[Run, ...]) -> dict[str, Any]:
+    async def _apply_now(
+        self, plan: Plan, request: api.Applying, caller: Caller, taken: tuple[Run, ...]
+    ) -> api.Data:
         context = self._context
         await self._refresh()
         asked = await self._ask(plan.sources)
@@ -228,7 +226,7 @@ class Commands:
         if stale is not None:
             raise Refused([with_last_run(stale, context, plan)])
         fresh = await context.ports.compute.run(make_plan, snapshot, context.policy, request_of(plan))
-        fresh = check_applications(fresh, situation, actor=str(request["actor"]), busy=snapshot.busy)
+        fresh = check_applications(fresh, situation, actor=caller.actor, busy=snapshot.busy)
         if fresh.hash != plan.hash:
             sentence = "a plan made now would differ, although the assumptions of this one still hold; review a new plan"
             raise Refused(
@@ -236,37 +234,42 @@ class Commands:
             )
         if lacking := (await check_deploy_rights(context, request_of(plan))).refusal:
             raise Refused([lacking])
-        if refusals := check_run(fresh, situation, actor=str(request["actor"])):
+        if refusals := check_run(fresh, situation, actor=caller.actor):
             raise Refused(refusals)
-        fresh = with_overridden(fresh, situation, actor=str(request["actor"]))
-        return await self._open(fresh, asked, request, taken)
+        fresh = with_overridden(fresh, situation, actor=caller.actor)
+        return await self._open(fresh, asked, request, caller, taken)
 
-    async def _prepare(self, request: Request, taken: tuple[Run, ...] = ()) -> Prepared:
+    async def _prepare(self, request: api.Planning, caller: Caller, taken: tuple[Run, ...] = ()) -> Prepared:
         """Read the fleet, plan, and ask the guards."""
-        if request.get("kind") in (RunKind.DEPLOY, RunKind.PRUNE) and not is_automatic(str(request["actor"])):
+        if request.kind in (RunKind.DEPLOY, RunKind.PRUNE) and not is_automatic(caller.actor):
             await self._context.releases.read_files()
-        wanted = plan_request(self._context, request)
+        wanted = plan_request(self._context, request, caller.actor)
         await self._refresh()
-        await require_secrets(
-            self._context, wanted, request.get("secrets", ()), only_shown=bool(request.get("looks"))
-        )
+        await require_secrets(self._context, wanted, request.secrets, only_shown=request.looks)
         asked = await self._ask(wanted.sources) if not wanted.assume_down else ()
         judgement = await self._judgement()
         rights = await check_deploy_rights(self._context, wanted)
-        objects = await self._read_objects(
-            wanted, seen=bool(request.get("hash")), keep=request["verb"] == "plan"
-        )
+        starts = isinstance(request, api.Starting)
+        seen = isinstance(request, api.Starting) and bool(request.hash)
+        objects = await self._read_objects(wanted, seen=seen, keep=not starts)
         if self._context.judgement.warm_up is None:  # a silent cluster may have held the look up for seconds
             judgement = self._context.judgement
 
         async def plan_with(overrides: tuple[str, ...]) -> Planned:
-            return await self._check(replace(wanted, overrides=overrides), judgement, request, taken, objects)
+            return await self._check(
+                replace(wanted, overrides=overrides),
+                judgement,
+                caller.actor,
+                taken,
+                objects,
+                read_only=request.looks and not starts,
+            )
 
         plan, refusals = await plan_with(wanted.overrides)
         command = ""
         if rights.refusal is not None:
             refusals = (rights.refusal, *refusals)
-        elif request.get("unled") and (orphaned := with_orphaned_runs((plan, refusals), self._context)):
+        elif caller.unled and (orphaned := with_orphaned_runs((plan, refusals), self._context)):
             plan, refusals = orphaned
         elif not plan.hypothetical and (
             named := await rules_to_name((plan, refusals), wanted.overrides, plan_with)
@@ -278,17 +281,17 @@ class Commands:
         self,
         wanted: PlanRequest,
         judgement: Judgement,
-        request: Request,
+        actor: str,
         taken: tuple[Run, ...],
         objects: Objects,
+        *,
+        read_only: bool,
     ) -> Planned:
-        context, actor = self._context, str(request["actor"])
+        """`read_only`: for `get` and `diff`, which no run holds up."""
+        context = self._context
         snapshot, situation = as_after(taken, context, wanted, judgement)
         snapshot = snapshot_for_request(snapshot, context, wanted, objects)
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, wanted)
-        read_only = request["verb"] == "plan" and bool(
-            request.get("looks")
-        )  # `get` and `diff`, which no run holds up
         plan = with_runs_under_way(plan, context) if read_only else plan
         plan = check_applications(plan, situation, actor=actor, busy=() if read_only else snapshot.busy)
         left_out = [part.left_out for part in plan.applications if part.left_out is not None]
@@ -323,10 +326,15 @@ class Commands:
         return await judge_once(context, self._definitions())
 
     async def _open(
-        self, plan: Plan, asked: tuple[Asked, ...], request: Request, taken: tuple[Run, ...] = ()
-    ) -> dict[str, Any]:
+        self,
+        plan: Plan,
+        asked: tuple[Asked, ...],
+        request: api.Said,
+        caller: Caller,
+        taken: tuple[Run, ...] = (),
+    ) -> api.Data:
         """`taken`: runs that have stopped for this one."""
-        actor, ids = str(request["actor"]), [run.id for run in taken]
+        actor, ids = caller.actor, [run.id for run in taken]
         news, cancel_order = self._needs_saving(plan), None
         if (news or not plan.is_empty) and plan.run_kind.removes_objects:
             cancel_order = await order(self._context, plan, actor)
@@ -340,11 +348,9 @@ class Commands:
                 "took_over": ids,
                 "owes_more": news,
             }
-        reason, cited = str(request.get("reason", "")), citations(actor, asked)
+        reason, cited = request.reason, citations(actor, asked)
         # Before the run opens: a large plan would hold up its first changes. `brief`: who asks has seen it.
-        shown = (
-            _expected(plan, (), request) if request.get("brief") else self._plan_response(plan, (), request)
-        )
+        shown = _expected(plan, (), request) if caller.brief else self._plan_response(plan, (), request)
         try:
             run_id = await open_run(
                 self._context,
@@ -353,7 +359,7 @@ class Commands:
                 reason=reason,
                 cited=cited,
                 superseded=ids,
-                beside=lambda run: receipt(request, {**shown, "run": run, "took_over": ids}),
+                beside=lambda run: caller.receipt({**shown, "run": run, "took_over": ids}),
             )
         except Refused:
             if cancel_order is not None:
@@ -362,7 +368,7 @@ class Commands:
         self._runner.poke()
         return {**shown, "run": run_id, "took_over": ids}
 
-    def _plan_response(self, plan: Plan, refusals: tuple[Refusal, ...], request: Request) -> dict[str, Any]:
+    def _plan_response(self, plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
         return {
             **_expected(plan, refusals, request),
             "plan": json.loads(plan.to_json()),
@@ -382,18 +388,18 @@ class Commands:
 
     # -- runs ----------------------------------------------------------------------------------------------------------
 
-    def _run(self, request: Request) -> Run:
-        run = self._context.runs.get(RunId(str(request.get("run", ""))))
+    def _run(self, request: api.OnRun) -> Run:
+        run = self._context.runs.get(RunId(request.run))
         if run is None:
-            raise UsageError(f"there is no run {request.get('run')!r}")
+            raise UsageError(f"there is no run {request.run!r}")
         return run
 
-    async def _approve(self, request: Request) -> dict[str, Any]:
+    async def approve(self, request: api.Approving, caller: Caller) -> api.Data:
         """Approve a waiting run, after all checks are made again."""
         run, context = self._run(request), self._context
         if run.state is not RunState.AWAITING_APPROVAL:
             raise UsageError(f"run {run.id} is {run.state}: only a waiting run can be approved")
-        if request.get("hash", run.plan.hash) != run.plan.hash:
+        if not caller.means(request.hash, run.plan.hash):
             raise Refused(
                 [refuse("stale-plan", "the run's plan has changed since it was shown; review it again")]
             )
@@ -408,46 +414,46 @@ class Commands:
         ]
         if refusals:
             raise Refused(refusals)
-        approved = RunApproved(actor=str(request["actor"]), reason=str(request.get("reason", "")))
-        return await self._move(run, request, [approved], state="running")
+        approved = RunApproved(actor=caller.actor, reason=request.reason)
+        return await self._move(run, caller, [approved], state="running")
 
-    async def _move(self, run: Run, request: Request, events: list[Entry], **said: str) -> dict[str, Any]:
+    async def _move(self, run: Run, caller: Caller, events: list[Entry], **said: str) -> api.Data:
         """Journals what a person has said of a run."""
         answer = {"run": run.id, **said}
-        await self._context.append([*((run.id, one) for one in events), *receipt(request, answer)])
+        await self._context.append([*((run.id, one) for one in events), *caller.receipt(answer)])
         self._runner.poke()
         return answer
 
-    async def _abort(self, request: Request) -> dict[str, Any]:
+    async def abort(self, request: api.OnRun, caller: Caller) -> api.Data:
         run = self._run(request)
         if run.state.final:
             raise UsageError(f"run {run.id} is over ({run.state}): {run.sentence}")
         if run.abort is not None and gives_way(run):
             note = f"it stops already, for {run.abort.actor}: {run.abort.reason}"
             return {"run": run.id, "state": "aborting", "note": note}
-        events: list[Entry] = [
-            AbortRequested(actor=str(request["actor"]), reason=str(request.get("reason", "")))
-        ]
+        events: list[Entry] = [AbortRequested(actor=caller.actor, reason=request.reason)]
         if run.state is RunState.AWAITING_APPROVAL:
-            events.insert(0, RunResumed(actor=str(request["actor"])))
+            events.insert(0, RunResumed(actor=caller.actor))
         note = (
             "DNS has changed already: the run completes what it has begun"
             if run.dns_written
             else "it stops before it changes DNS"
         )
-        return await self._move(run, request, events, state="aborting", note=note)
+        return await self._move(run, caller, events, state="aborting", note=note)
 
-    async def _resume_run(self, request: Request) -> dict[str, Any]:
+    async def resume_run(self, request: api.OnRun, caller: Caller) -> api.Data:
         """Resume a halted run; without a controller also one that a dead controller left running."""
+        self._context.releases.offer_secrets(request.secrets)
         run = self._run(request)
         left_running = self._alone and run.state is RunState.RUNNING
         if run.state is not RunState.HALTED and not left_running:
             raise UsageError(f"run {run.id} is {run.state}: only a halted run can be resumed")
-        return await self._move(run, request, [RunResumed(actor=str(request["actor"]))], state="running")
+        return await self._move(run, caller, [RunResumed(actor=caller.actor)], state="running")
 
 
-def _expected(plan: Plan, refusals: tuple[Refusal, ...], request: Request) -> dict[str, Any]:
+def _expected(plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
     """The outcome of the plan if every step succeeds."""
     of_run = tuple(one for one in refusals if not one.application)
     refused = replace(plan, refusals=of_run) if of_run else plan
-    return {"expected_outcome": outcome_row(outcome_of(refused, strict=bool(request.get("strict"))))}
+    strict = isinstance(request, api.Planning) and request.strict
+    return {"expected_outcome": outcome_row(outcome_of(refused, strict=strict))}

@@ -1,10 +1,10 @@
 """Says what a person types to go ahead where rules refuse a plan, and which of their overrides changed nothing."""
 
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any
 
 from failover.execution.guards.rules import RULES, Firmness
 from failover.execution.runs.next_command import FLAGS, command_line
+from failover.model import api
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 
@@ -41,17 +41,14 @@ def refused(plan: Plan, refusals: tuple[Refusal, ...]) -> tuple[Refusal, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def override_command(kind: RunKind, request: dict[str, Any], overrides: Iterable[str]) -> str:
+def override_command(kind: RunKind, request: api.Planning, overrides: Iterable[str]) -> str:
     """The command that overrides these rules, as it is typed: `failover evacuate west --override capacity-floor`."""
-    options = ["--moves", str(request["moves"])] if request.get("moves") else []
-    options += (
-        ["--cluster", str(request["cluster"])] if kind is RunKind.PRUNE and request.get("cluster") else []
-    )
-    options += ["--previous"] if request.get("previous") else []
-    options += (word for name in request.get("replace", ()) for word in ("--replace", str(name)))
+    options = ["--moves", str(request.moves)] if request.moves else []
+    options += ["--cluster", request.cluster] if kind is RunKind.PRUNE and request.cluster else []
+    options += ["--previous"] if request.previous else []
+    options += (word for name in request.replace for word in ("--replace", name))
     options += (word for code in overrides for word in ("--override", code))
-    names = [str(name) for name in request.get("applications", ())]
-    return command_line(kind, str(request.get("domain", "")), names, options)
+    return command_line(kind, request.domain, request.applications, options)
 
 
 def notes_on_overrides(plan: Plan) -> list[str]:

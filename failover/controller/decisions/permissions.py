@@ -1,10 +1,11 @@
 """Decides what a user may do: by its role, and by the applications that it is limited to."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
 from failover.controller.state.context import Context
-from failover.model.api import Route
+from failover.model import api
 from failover.model.errors import NotPermitted
 from failover.model.ids import RunId
 from failover.model.journal import Run
@@ -12,7 +13,6 @@ from failover.model.plan import Plan, RunKind
 from failover.model.text import some
 from failover.model.user import Role, User
 
-Request = dict[str, Any]
 RESPONDERS_KINDS = frozenset(
     {
         RunKind.EVACUATION,
@@ -27,7 +27,7 @@ RESPONDERS_KINDS = frozenset(
 """They move what was deployed. Every other kind of run needs an admin."""
 
 
-def require_route(user: User, route: Route[Any]) -> None:
+def require_route(user: User, route: api.Route[Any]) -> None:
     """Raises NotPermitted."""
     _require_role(user, route.role, f"`{route.name}`")
     if route.fleet and user.applications:
@@ -41,51 +41,52 @@ def _require_role(user: User, role: Role, what: str) -> None:
         raise NotPermitted(f"{user.name} has the role {user.role}, and {what} needs the role {role}")
 
 
-def as_user(context: Context, user: User, request: Request) -> Request:
+def as_user(context: Context, user: User, route: api.Route[Any], request: api.Request) -> api.Request:
     """The request as this user may give it. Raises NotPermitted."""
-    verb, run = request["verb"], context.runs.get(RunId(request.get("run", "")))
-    if request.get("secrets"):
+    if isinstance(request, api.WithSecrets) and request.secrets:
         _require_role(user, Role.ADMIN, "sending Secrets")
+    run = context.runs.get(RunId(request.run)) if isinstance(request, api.OnRun) else None
     kind = (
         run.plan.run_kind
         if run
-        else request.get("plan", {}).get("run_kind", request.get("kind", RunKind.EVACUATION))
+        else request.kind
+        if isinstance(request, api.Planning | api.Applying)
+        else RunKind.EVACUATION
     )
-    if verb in ("start", "apply", "approve", "resume-run") and str(kind) not in RESPONDERS_KINDS:
+    if route in (api.START, api.APPLY, api.APPROVE, api.RESUME_RUN) and kind not in RESPONDERS_KINDS:
         _require_role(user, Role.ADMIN, f"a run of the kind {kind}")
-    request = {**request, "owns_policy": user.owns_policy, "only": list(user.applications)}
-    if not user.applications:
-        return request
     if run is not None:
-        require_own(request, None, [run])
-    if verb == "start":
-        _require_among(request, request.get("applications", ()))
-    if verb in ("plan", "start") and not request.get("applications"):
-        known = (
-            context.releases.wanted
-            if kind in (RunKind.DEPLOY, RunKind.PRUNE)
-            else {one.name for one in context.policy.applications}
+        require_own(user, None, [run])
+    if not user.applications or not isinstance(request, api.Planning):
+        return request
+    if route is api.START:
+        _require_among(user, request.applications)
+    if request.applications:
+        return request
+    known = (
+        context.releases.wanted
+        if kind in (RunKind.DEPLOY, RunKind.PRUNE)
+        else {one.name for one in context.policy.applications}
+    )
+    if not (own := [name for name in user.applications if name in known]):
+        raise NotPermitted(
+            f"{user.name} is limited to {some(user.applications)}, and this concerns none of them"
         )
-        request["applications"] = [name for name in user.applications if name in known]
-        if not request["applications"]:
-            raise NotPermitted(
-                f"{user.name} is limited to {some(user.applications)}, and this concerns none of them"
-            )
-    return request
+    return replace(request, applications=own)
 
 
-def require_own(request: Request, plan: Plan | None, runs: Iterable[Run] = ()) -> None:
+def require_own(user: User | None, plan: Plan | None, runs: Iterable[Run] = ()) -> None:
     """A limited user's plan takes no replicas from other applications, and stops no run of theirs. Raises NotPermitted."""
-    if request.get("only"):
+    if user is not None and user.applications:
         for one in (*([plan] if plan else ()), *(run.plan for run in runs)):
             _require_among(
-                request,
+                user,
                 (*one.changed, *(part.application for part in one.applications if part.left_out is None)),
             )
 
 
-def _require_among(request: Request, applications: Iterable[str]) -> None:
-    if others := sorted(set(applications) - set(request["only"])):
+def _require_among(user: User, applications: Iterable[str]) -> None:
+    if others := sorted(set(applications) - set(user.applications)):
         raise NotPermitted(
-            f"{request['actor']} is limited to {some(request['only'])}, and this would also concern {some(others)}"
+            f"{user.name} is limited to {some(user.applications)}, and this would also concern {some(others)}"
         )

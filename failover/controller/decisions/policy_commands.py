@@ -1,14 +1,13 @@
 """The commands that read and push the policy: `policy-get`, `policy-history`, `policy-check`, `policy-push`."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
+from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.policy_watcher import PolicySource
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.controller.state.receipts import receipt
 from failover.controller.stored_policy import (
     REVISIONS_KEPT,
     Revision,
@@ -17,6 +16,7 @@ from failover.controller.stored_policy import (
     revisions_in,
     save_revision,
 )
+from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import LocalFault, Refused, StoreUnavailable, UsageError
 from failover.model.journal import PersonSaid
@@ -27,7 +27,6 @@ from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of, without_secret_marks
 from failover.policy.confinement import named_files
 
-Request = dict[str, Any]
 CLUSTERS_CHECKED = 20
 
 
@@ -37,17 +36,17 @@ class PolicyCommands:
     def __init__(self, context: Context, source: PolicySource) -> None:
         self._context, self._source, self._store = context, source, context.ports.store
         self._pushing = asyncio.Lock()
-        self.verbs: dict[str, Callable[[Request], Awaitable[dict[str, Any]]]] = {
-            "policy-get": self._get,
-            "policy-history": self._history,
-            "policy-check": self._check,
-            "policy-push": self._push,
+        self.verbs: Verbs = {
+            **verb(api.POLICY_GET, self.get),
+            **verb(api.POLICY_HISTORY, self.history),
+            **verb(api.POLICY_CHECK, self.check),
+            **verb(api.POLICY_PUSH, self.push),
         }
 
     async def _revisions(self) -> list[Revision]:
         return (await revisions_in(self._store))[1] if isinstance(self._source, StoredPolicySource) else []
 
-    async def _history(self, _: Request) -> dict[str, Any]:
+    async def history(self, request: api.Nothing, caller: Caller) -> api.Data:
         known = (await revisions_in(self._store))[1]
         return {
             "results": [
@@ -55,19 +54,19 @@ class PolicyCommands:
             ]
         }
 
-    async def _get(self, request: Request) -> dict[str, Any]:
+    async def get(self, request: api.Revision, caller: Caller) -> api.Data:
         """Only those who may push get the digests of Secrets, and their key."""
         releases, source, known = (
             self._context.releases,
             self._source,
             [one.number for one in await self._revisions()],
         )
-        number = request.get("revision") or (known[-1] if known else 0)
+        number = request.revision or (known[-1] if known else 0)
         if number and number not in known:
             raise UsageError(
                 f"there is no revision {number}; the store has {f'{known[0]} to {known[-1]}' if known else 'none'}"
             )
-        trusted = request.get("owns_policy", True)
+        trusted = caller.user is None or caller.user.owns_policy
         if trusted and not releases.key:
             with suppress(StoreUnavailable):  # then nobody can push either
                 await releases.make_key(self._store, self._context.ports.random)
@@ -85,7 +84,7 @@ class PolicyCommands:
         await releases.read_files()
         return await asyncio.to_thread(bundle_of, source.result, source.directory, releases.key)
 
-    async def _validated(self, request: Request) -> tuple[Bundle, LoadResult]:
+    async def _validated(self, request: api.Pushing) -> tuple[Bundle, LoadResult]:
         """Raises UsageError, PolicyError, Refused."""
         source = self._source
         if not isinstance(source, StoredPolicySource):
@@ -93,7 +92,7 @@ class PolicyCommands:
                 "this controller follows a folder on its own machine: change the files there, or start it with `--policies store:`"
             )
         known = await self._revisions()
-        if request["base"] != (known[-1].number if known else 0):
+        if request.base != (known[-1].number if known else 0):
             last = (
                 f"{known[-1].by} pushed revision {known[-1].number} at {known[-1].at:%H:%M:%S} UTC"
                 if known
@@ -101,7 +100,7 @@ class PolicyCommands:
             )
             raise _refused("stale-policy", f"another push came between: {last}; review the new difference")
         try:
-            bundle: Bundle = await asyncio.to_thread(from_plain, Bundle, request["bundle"])
+            bundle: Bundle = await asyncio.to_thread(from_plain, Bundle, request.bundle)
         except DecodeError as error:
             raise UsageError(f"this is no bundle of this controller's version: {error}") from None
         result = await asyncio.to_thread(source.validate, bundle)
@@ -117,7 +116,7 @@ class PolicyCommands:
                 "this policy has no admin without `applications` whose token is valid, so nobody could push again",
             )
         returning = _digests(result.policy).keys() - _digests(before).keys()
-        for revision in () if request.get("restores_tokens") else reversed(known):
+        for revision in () if request.restores_tokens else reversed(known):
             if names := sorted(
                 _digests(result.policy)[one] for one in returning.intersection(revision.revoked)
             ):
@@ -139,17 +138,21 @@ class PolicyCommands:
     def _has_admin(self, policy: Policy) -> bool:
         return any(one.owns_policy and not one.has_expired(self._context.now().wall) for one in policy.users)
 
-    async def _check(self, request: Request) -> dict[str, Any]:
+    async def check(self, request: api.Pushing, caller: Caller) -> api.Data:
         _, result = await self._validated(request)
         return {
-            "revision": request["base"] + 1,
+            "revision": request.base + 1,
             "generation": result.policy.generation,
             "warnings": await self._warnings(result),
         }
 
-    async def _push(self, request: Request) -> dict[str, Any]:
+    async def push(self, request: api.Pushing, caller: Caller) -> api.Data:
         """The revision holds the request's id: after a crash before the journal entry, the same request only completes it."""
-        context, actor, asked = self._context, str(request["actor"]), str(request.get("request_id", ""))
+        context, actor, asked = (
+            self._context,
+            caller.actor,
+            caller.blank_receipt.request if caller.blank_receipt else "",
+        )
         async with self._pushing:
             revision = next(
                 (one for one in await self._revisions() if asked and (one.by, one.request) == (actor, asked)),
@@ -163,10 +166,10 @@ class PolicyCommands:
                 if len(known) == REVISIONS_KEPT:  # the oldest one goes now
                     revoked |= set(known[0].revoked)
                 revision = Revision(
-                    number=request["base"] + 1,
+                    number=request.base + 1,
                     by=actor,
                     at=context.now().wall,
-                    reason=str(request.get("reason", "")),
+                    reason=request.reason,
                     generation=result.policy.generation,
                     request=asked,
                     revoked=tuple(sorted(revoked)),
@@ -176,7 +179,7 @@ class PolicyCommands:
             said = PersonSaid(
                 verb="policy-push", target=f"revision {revision.number}", actor=actor, reason=revision.reason
             )
-            await context.append([("", said), *receipt(request, answer | {"warnings": warnings[:20]})])
+            await context.append([("", said), *caller.receipt(answer | {"warnings": warnings[:20]})])
             await context.releases.read_files()
             return answer
 

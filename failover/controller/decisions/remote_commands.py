@@ -7,15 +7,17 @@ from typing import Any
 
 from failover.controller.decisions.hold_commands import complete_release
 from failover.controller.decisions.permissions import as_user
+from failover.controller.decisions.verbs import read_request
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.controller.state.receipts import receipt
-from failover.model.api import Route
+from failover.model import api
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotLeader, Refused, StandsBy, StoreError, UsageError
+from failover.model.journal import RequestAnswered
 from failover.model.store_member import LEFT_BEHIND
 from failover.model.user import User
 
-Request = dict[str, Any]
+Execute = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
 Key = tuple[str, str]
 REMEMBERED = 1000
 """Refusals are not journaled. They are remembered, so that a late copy of a refused request changes nothing either."""
@@ -25,54 +27,58 @@ UNDECIDED = (StoreError, Conflict, NotLeader)
 class RemoteCommands:
     """`carry_out`: as for a local command."""
 
-    def __init__(self, context: Context, carry_out: Callable[[Request], Awaitable[dict[str, Any]]]) -> None:
+    def __init__(self, context: Context, carry_out: Execute) -> None:
         self._context, self._carry_out = context, carry_out
-        self._tasks: dict[Key, tuple[str, asyncio.Task[dict[str, Any]]]] = {}
+        self._tasks: dict[Key, tuple[str, asyncio.Task[api.Data]]] = {}
 
-    async def execute(
-        self, user: User, route: Route[Any], fields: Request, request_id: str
-    ) -> dict[str, Any]:
-        """Raises NotLeader, NotPermitted, and the command's errors."""
-        request = {**fields, "verb": route.name, "actor": user.name}
+    async def execute(self, user: User, route: api.Route[Any], fields: api.Data, request_id: str) -> api.Data:
+        """`fields`: as they arrived, for the digest. Raises NotLeader, NotPermitted, and the command's errors."""
+        request = read_request(route, fields)
         try:
             if route.leader:
                 require_leader(self._context)
         except NotLeader as error:
             raise StandsBy(str(error), holder="") from None
         if not route.changes:
-            return await self._carry_out(as_user(self._context, user, request))
-        mark = await asyncio.to_thread(
-            digest, {key: value for key, value in request.items() if key != "secrets"}
-        )
+            return await self._carry_out(
+                route, as_user(self._context, user, route, request), Caller(actor=user.name, user=user)
+            )
+        sent = {key: value for key, value in fields.items() if key != "secrets"}
+        mark = await asyncio.to_thread(digest, {**sent, "verb": route.name, "actor": user.name})
         key = (user.name, request_id)
         if key not in self._tasks:
-            request |= {"request_id": request_id, "request_digest": mark, "brief": True}
-            self._tasks[key] = (mark, asyncio.ensure_future(self._once(user, request)))
+            blank = RequestAnswered(
+                request=request_id, actor=user.name, verb=route.name, digest=mark, answer=""
+            )
+            self._tasks[key] = (mark, asyncio.ensure_future(self._once(user, route, request, blank)))
             self._tasks[key][1].add_done_callback(lambda task: self._forget(key, task))
         first, task = self._tasks[key]
         _require_same(first, mark)
         return await asyncio.shield(task)  # it goes on if the connection is cut
 
-    async def _once(self, user: User, request: Request) -> dict[str, Any]:
-        context, key = self._context, (user.name, request["request_id"])
+    async def _once(
+        self, user: User, route: api.Route[Any], request: api.Request, blank: RequestAnswered
+    ) -> api.Data:
+        context, key = self._context, (user.name, blank.request)
+        caller = Caller(actor=user.name, user=user, brief=True, blank_receipt=blank)
         require_leader(self._context)
         if (known := context.journal.receipts.known.get(key)) is not None:
-            _require_same(known[0].digest, request["request_digest"])
-            answer: dict[str, Any] = json.loads(known[0].answer)
+            _require_same(known[0].digest, blank.digest)
+            answer: api.Data = json.loads(known[0].answer)
             await complete_release(context, answer, known[1])
             return answer
         try:
-            answer = await self._carry_out(as_user(context, user, request))
+            answer = await self._carry_out(route, as_user(context, user, route, request), caller)
         except Refused:
             require_leader(self._context)  # without the lease, its refusal is not the last word
             raise
         if key not in context.journal.receipts.known:
             await context.append(
-                receipt(request, {name: value for name, value in answer.items() if name != "plan"})
+                caller.receipt({name: value for name, value in answer.items() if name != "plan"})
             )
         return answer
 
-    def _forget(self, key: Key, task: asyncio.Task[dict[str, Any]]) -> None:
+    def _forget(self, key: Key, task: asyncio.Task[api.Data]) -> None:
         if task.cancelled() or task.exception() is None or isinstance(task.exception(), UNDECIDED):
             del self._tasks[key]
         for old in [name for name, (_, one) in self._tasks.items() if one.done()][:-REMEMBERED]:

@@ -57,7 +57,7 @@ def _orphaned(refusal: Refusal, run: Run) -> Refusal:
     return replace(refusal, sentence=sentence, evidence=())
 
 
-def came_between(context: Context, plan: Plan, last_run: object) -> str:
+def came_between(context: Context, plan: Plan, last_run: str | None) -> str:
     """Names the latest run for the plan's applications that opened after `last_run`; "" if there is none. None: unknown."""
     ids = list(context.runs)
     later = ids[ids.index(RunId(str(last_run))) + 1 :] if last_run in ids else ids if last_run == "" else []

@@ -5,7 +5,6 @@ no application is ever changed by two runs.
 from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from typing import Any
 
 from failover.controller.decisions.giving_way import PLANNED, lost_clusters
 from failover.controller.state.context import Context
@@ -104,7 +103,7 @@ def request_of(plan: Plan) -> PlanRequest:
 
 @asynccontextmanager
 async def superseding(
-    context: Context, plan: Plan, taken: Collection[Run], request: dict[str, Any], poke: Callable[[], None]
+    context: Context, plan: Plan, taken: Collection[Run], actor: str, poke: Callable[[], None]
 ) -> AsyncIterator[None]:
     """Stop these runs for a person's command. Until it has opened its own, no other run opens for these applications.
 
@@ -120,7 +119,7 @@ async def superseding(
     mine = {name: run.id for run in taken for name in wanted}
     context.claims |= mine
     try:
-        await _stop(context, plan, taken, str(request["actor"]), poke)
+        await _stop(context, plan, taken, actor, poke)
         yield
     finally:
         for name in mine:

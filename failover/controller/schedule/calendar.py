@@ -52,7 +52,7 @@ class Calendar:
         self._scheduler: Any = None
         self._epoch: Epoch | None = None
         self._noting: set[asyncio.Task[None]] = set()
-        self._windows = Windows(controller.context, controller.command)
+        self._windows = Windows(controller.context, controller.execute)
 
     # -- leadership ----------------------------------------------------------------------------------------------------
 

@@ -6,10 +6,12 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from failover.controller.live_check import check_cluster, check_live
+from failover.controller.state.caller import Caller
 from failover.controller.state.observed import zone_names
 from failover.controller.status.survivability import event_of, sentence_of
 from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.execution.runs.displaced import displacements
+from failover.model import api
 from failover.model.errors import FailoverError
 from failover.model.schedule import JobKind, Schedule
 
@@ -50,14 +52,9 @@ async def run_job(
         return "every cluster grants the rights that a failover needs, and every zone accepts updates"
     if schedule.job is JobKind.REPORT:
         return report_sentence(controller)
-    request = {
-        "verb": "start",
-        "kind": schedule.job.value,
-        "domain": schedule.domain,
-        "actor": f"{SCHEDULE_PREFIX}{schedule.name}",
-        "reason": schedule.reason or f"schedule {schedule.name}",
-    }
-    answer = await controller.command(request)
+    reason = schedule.reason or f"schedule {schedule.name}"
+    request = api.Starting(kind=schedule.job.value, domain=schedule.domain, reason=reason, hash="")
+    answer = await controller.execute(api.START, request, Caller(actor=f"{SCHEDULE_PREFIX}{schedule.name}"))
     return f"run {answer['run']} opened" if answer["run"] else "nothing to do"
 
 

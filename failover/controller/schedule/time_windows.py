@@ -7,12 +7,13 @@ outage, a run or a pause waits until that is over.
 import json
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from failover.controller.schedule.jobs import JobRefused
+from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.execution.runs.fold import AUTOMATION
+from failover.model import api
 from failover.model.codec import canonical_json, from_newer, to_plain
 from failover.model.errors import Conflict, FailoverError, Refused
 from failover.model.ids import ApplicationName, RunId
@@ -22,7 +23,7 @@ from failover.policy.cron import CronError, first_due
 from failover.policy.windows import active
 from failover.status import document
 
-Command = Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]
+Command = Callable[[api.Route[api.Starting], api.Starting, Caller], Awaitable[api.Data]]
 WINDOWS_KEY = "windows"
 CHECK_EVERY_S = 1.0
 RETRY_S = 30.0
@@ -145,15 +146,10 @@ class Windows:
             raise JobRefused(f"paused by {context.operator_state.pause.by}")
         if runs := context.runs_under_way():
             raise JobRefused(f"run {runs[0].id} is under way")
-        answer = await self._command(
-            {
-                "verb": "start",
-                "kind": "rebalance",
-                "actor": f"{SCHEDULE_PREFIX}{schedule_of(application.name, window)}",
-                "reason": f"window {window}" if window else "no longer in the policy",
-                "applications": [application.name],
-            }
-        )
+        reason = f"window {window}" if window else "no longer in the policy"
+        request = api.Starting(kind="rebalance", applications=[application.name], reason=reason, hash="")
+        caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule_of(application.name, window)}")
+        answer = await self._command(api.START, request, caller)
         return str(answer["run"] or "")
 
     # -- what is kept --------------------------------------------------------------------------------------------------

@@ -21,6 +21,7 @@ from failover.execution.runs import step_machine
 from failover.health import detector, intermittent, quorum, series, warmup
 from failover.lab.simulation import simulated_ports, simulated_targets, world
 from failover.lab.twins import cluster as twin_cluster
+from failover.model import api
 from failover.model.errors import StaleEpoch, StoreUnavailable
 from failover.model.ids import IntentId
 from failover.model.journal import JournalEntry, RunState, StepDone, StepProgress, StepState
@@ -511,22 +512,22 @@ def hides_overrides() -> list[Patch]:
 def plans_act() -> list[Patch]:
     """`plan` starts the run instead of showing it."""
 
-    async def plan(self: Any, request: Any) -> Any:
-        return await self._start({**request, "verb": "start"})
+    async def plan(self: Any, request: Any, caller: Any) -> Any:
+        return await self.start(api.Starting(**vars(request), hash=""), caller)
 
-    return [(operator_commands.Commands, "_plan", plan)]
+    return [(operator_commands.Commands, "plan", plan)]
 
 
 def plans_act_unseen() -> list[Patch]:
     """`plan` shows the run, and starts it as well."""
-    real = operator_commands.Commands._plan
+    real = operator_commands.Commands.plan
 
-    async def plan(self: Any, request: Any) -> Any:
-        shown = await real(self, request)
-        await self._start({**request, "verb": "start"})
+    async def plan(self: Any, request: Any, caller: Any) -> Any:
+        shown = await real(self, request, caller)
+        await self.start(api.Starting(**vars(request), hash=""), caller)
         return shown
 
-    return [(operator_commands.Commands, "_plan", plan)]
+    return [(operator_commands.Commands, "plan", plan)]
 
 
 def shows_another() -> list[Patch]:

@@ -1,0 +1,41 @@
+"""Turns JSON into the typed requests of `model/api.py`, and binds each route to the verb that carries it out."""
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+import msgspec
+
+from failover.controller.state.caller import Caller
+from failover.model import api
+from failover.model.errors import UsageError
+from failover.model.text import one_line
+
+Verbs = dict[str, Callable[[Any, Caller], Awaitable[api.Data]]]
+"""By the name of their route."""
+
+
+def verb(route: api.Route[api.Q], carry_out: Callable[[api.Q, Caller], Awaitable[api.Data]]) -> Verbs:
+    """One row of the table. mypy checks that the verb takes the route's request."""
+    return {route.name: carry_out}
+
+
+def read_request(route: api.Route[api.Q], fields: Mapping[str, Any], *, strict: bool = True) -> api.Q:
+    """`strict`: numbers may not come as text. Raises UsageError."""
+    try:
+        return msgspec.convert(fields, route.request, strict=strict)
+    except msgspec.ValidationError as error:
+        raise UsageError(f"this is no `{route.name}` request: {one_line(error, 200)}") from None
+
+
+def read_message(message: Mapping[str, Any]) -> tuple[api.Route[Any], api.Request, Caller]:
+    """Reads a message of the local socket: a request's fields beside `verb` and `actor`. Raises UsageError.
+
+    It ignores unknown fields, and `hash` is optional.
+    """
+    routes = {name: one for name, one in api.ROUTES.items() if one.method == "POST"}
+    if (route := routes.get(str(message.get("verb")))) is None:
+        raise UsageError(
+            f"there is no command {message.get('verb')!r}; there are {', '.join(sorted(routes))}"
+        )
+    caller = Caller(actor=str(message.get("actor", "")), brief=bool(message.get("brief")))
+    return route, read_request(route, {"hash": "", **message}, strict=False), caller

@@ -1,0 +1,30 @@
+"""Who gives a command, and by which way."""
+
+import json
+from dataclasses import dataclass, replace
+from typing import Any
+
+from failover.model.journal import Entry, RequestAnswered
+from failover.model.user import User
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Caller:
+    """`user`: None on the controller's own machine, where every command is permitted. `brief`: the answer leaves out the plan.
+
+    `unled`: no controller and no other command is at work. `blank_receipt`: of a user's change, without the answer.
+    """
+
+    actor: str
+    user: User | None = None
+    brief: bool = False
+    unled: bool = False
+    blank_receipt: RequestAnswered | None = None
+
+    def receipt(self, answer: dict[str, Any]) -> list[tuple[str, Entry]]:
+        """The entry that goes with a command's change; none for a local command."""
+        return [("", replace(self.blank_receipt, answer=json.dumps(answer)))] if self.blank_receipt else []
+
+    def means(self, named_hash: str, plan_hash: str) -> bool:
+        """Whether the request names this plan. Only a local command may leave out the hash."""
+        return named_hash == plan_hash or (self.user is None and not named_hash)
