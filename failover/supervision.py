@@ -19,7 +19,7 @@ def to_the_log(error: Exception) -> None:
 
 
 def start_task(
-    work: Callable[[], Awaitable[None]], report: Report = to_the_log, *, restart: bool = False
+    work: Callable[[], Awaitable[object]], report: Report = to_the_log, *, restart: bool = False
 ) -> asyncio.Task[None]:
     """Runs `work`, and reports an unexpected error. `restart`: it then begins again, after a pause that doubles."""
     return asyncio.ensure_future(_supervise(work, report, restart))
@@ -40,14 +40,15 @@ def start_thread(call: Callable[[], T]) -> "Future[T]":
     return future
 
 
-async def _supervise(work: Callable[[], Awaitable[None]], report: Report, restart: bool) -> None:
+async def _supervise(work: Callable[[], Awaitable[object]], report: Report, restart: bool) -> None:
     pause_s = RESTART_FIRST_S
     while True:
         try:
-            return await work()
+            await work()
+            return
         except Exception as error:
             report(error)
         if not restart:
-            return None
+            return
         await asyncio.sleep(pause_s)
         pause_s = min(2 * pause_s, RESTART_MAX_S)

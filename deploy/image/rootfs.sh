@@ -36,7 +36,7 @@ mmdebstrap --quiet --variant=essential --include=python3,ca-certificates,libstdc
   --customize-hook="mkdir -p \"\$1$site\"" --customize-hook="sync-in $work/site $site" \
   --customize-hook="copy-in $work/failover /usr/local/bin" \
   --customize-hook="chroot \"\$1\" python3 -m compileall -q -j0 --invalidation-mode unchecked-hash -x /kubernetes/ $site" \
-  --customize-hook='chroot "$1" python3 -B -c "import failover.controller.app, failover.store.etcd.store, google.cloud.dns, boto3"' \
+  --customize-hook='chroot "$1" python3 -B -c "import failover.controller.assembly, failover.store.etcd.store, google.cloud.dns, boto3"' \
   --customize-hook='echo failover:x:65532:65532::/var/lib/failover:/usr/sbin/nologin >>"$1/etc/passwd"; echo failover:x:65532: >>"$1/etc/group"' \
   --customize-hook='install -d -o 65532 -g 65532 -m 700 "$1/var/lib/failover"' \
   --customize-hook='find "$1" -xdev -type f -perm /6000 -exec chmod a-s {} +; : >"$1/etc/resolv.conf"; : >"$1/etc/hostname"' \

@@ -17,9 +17,9 @@ from failover.cli.last_known_policy import last_known
 from failover.cli.refusals import refusal_text
 from failover.cli.render import print_message
 from failover.cli.views.follow_run import Follower, how_to_go_on, stands_still
-from failover.controller.adapters import open_ports, read_text
-from failover.controller.app import Controller, build
-from failover.controller.decisions.policy_commands import PolicyCommands
+from failover.controller.adapters import open_ports
+from failover.controller.app import Controller
+from failover.controller.assembly import Host, assemble
 from failover.controller.decisions.single_probe import judge_once, probe_and_judge
 from failover.controller.policy_watcher import PolicySource
 from failover.controller.replica_requests import with_requests
@@ -106,14 +106,12 @@ class StandaloneCommand:
         policy, found = self._policy()
         ports = await open_ports(policy, self._place.state)
         try:
-            controller = build(ports.ports, policy, read_ca=read_text, alone=True)
+            controller = assemble(ports.ports, policy, Host(source=self._source(), alone=True))
             await controller.load()
             if found is not None and (found.manifest_folders or found.manifests):
                 controller.context.releases.problems = found.manifest_problems
                 controller.context.releases.unrendered = found.unrendered
-                await controller.use_manifests(with_requests(found.manifests))
-            if self._verb in POLICY_VERBS:
-                controller.commands.verbs |= PolicyCommands(controller.context, self._source()).verbs
+                await controller.in_force.use_manifests(with_requests(found.manifests))
             if self._verb not in VERBS_WITHOUT_READING:
                 await self._probe_fleet(controller)
             if self._verb in {"survivability", "plan", *POLICY_VERBS} - {"policy-push"}:
@@ -133,6 +131,8 @@ class StandaloneCommand:
     def _source(self) -> PolicySource:
         if self._confinement is not None:
             return StoredPolicySource(self._confinement)
+        if self._verb not in POLICY_VERBS:
+            return PolicySource(self._place.policies)
         raise UsageError(
             f"the policy of {self._place.state} is a folder. To keep it in the store, start `failover run --policies store:` there first"
         )
@@ -187,10 +187,10 @@ class StandaloneCommand:
 
     async def _take_lease(self, controller: Controller) -> None:
         """On etcd, only a whole lease of silence shows that a leader on another machine is gone. Raises Stop."""
-        context, shared = controller.context, controller.ports.replica is not None
+        context, shared = controller.context, controller.ports.shared_store is not None
         wait_s = context.policy.fleet.timing.lease_s + 2 if shared else 0.0
         until, told = context.now().mono + wait_s, False
-        while not await controller.lead_once(take_over=self._place.take_over):
+        while not await controller.election.lead_once(take_over=self._place.take_over):
             if context.now().mono >= until:
                 remedy = (
                     "It acts on another machine: use a client file"

@@ -20,7 +20,6 @@ from failover.model.policy import Policy
 from failover.model.ports import Cluster, DNSZone, Replica, Telemetry
 from failover.model.telemetry import TelemetryEvent
 from failover.notifiers.sender import NetworkSender
-from failover.policy.certificates import read_certificates
 from failover.probes import ProberSet
 from failover.secret_files import read_private_file
 from failover.store.backends import open_store
@@ -83,11 +82,6 @@ class OpenPorts:
             self.ports.compute.close()
 
 
-def read_text(path: str) -> str:
-    """The certificates of a CA bundle, "" for no path. Raises LocalFault."""
-    return read_certificates(path)
-
-
 async def open_ports(
     policy: Policy,
     state: Path,
@@ -112,7 +106,7 @@ async def open_ports(
         clock=clock,
         compute=PoolCompute() if pool and workloads >= POOL_FROM_WORKLOADS else InlineCompute(),
         store=store,
-        replica=store if isinstance(store, Replica) else None,
+        shared_store=store if isinstance(store, Replica) else None,
         telemetry=teller,
         prober=prober,
         sender=NetworkSender(clock),

@@ -13,16 +13,24 @@ from failover.supervision import Report, start_task
 
 
 class OwnVantage:
-    """Probes while the policy names the controller as a vantage. `sink` gets each observation and when it ended."""
+    """Probes while the policy names the controller as a vantage. `sink` gets each observation and when it ended.
+
+    `chosen`: which of several vantages with `controller: true` this is.
+    """
 
     def __init__(
-        self, ports: Ports, sink: Callable[[Observation, float], None], report: Report, *, meters: bool
+        self,
+        ports: Ports,
+        sink: Callable[[Observation, float], None],
+        report: Report,
+        *,
+        meters: bool,
+        chosen: str,
     ) -> None:
         self._report = report
         self._ports, self._sink, self._meters = ports, sink, meters
         self._name = VantageName("")
-        self.chosen = ""
-        """Which of several vantages with `controller: true` this is."""
+        self._chosen = chosen
         self._probing: ProbeRunner | None = None
         self._settings: tuple[object, ...] | None = None
         self._boots = 0
@@ -49,7 +57,7 @@ class OwnVantage:
         """Start the probes, or adjust them to the policy; unchanged probes keep their history."""
         ours = [one for one in policy.fleet.vantages if one.controller]
         mine = next(
-            (one for one in ours if one.name == self.chosen or (not self.chosen and len(ours) == 1)), None
+            (one for one in ours if one.name == self._chosen or (not self._chosen and len(ours) == 1)), None
         )
         settings = (mine.name, policy.fleet.timing.jitter) if mine is not None else None
         if self._probing is not None and settings != self._settings:

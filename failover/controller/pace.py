@@ -16,5 +16,7 @@ class Pace:
     save_every_s: float = 5.0
     conditions_every_s: float = 2.0
     """The longest time without a check of the conditions."""
+    manifests_every_s: float = 1.0
+    """Between looks for changed manifests. A deploy looks at once."""
     meters_its_loop: bool = True
     keeps_prepared_s: float = 600.0

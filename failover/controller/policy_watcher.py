@@ -7,7 +7,7 @@ from pathlib import Path
 from failover.controller.renderings import Renderings
 from failover.controller.replica_requests import with_requests
 from failover.fingerprints import Fingerprint, fingerprint
-from failover.model.errors import LocalFault, PolicyError
+from failover.model.errors import LocalFault, PolicyError, UsageError
 from failover.model.ids import ApplicationName
 from failover.model.objects import Manifests
 from failover.model.policy import Policy
@@ -23,6 +23,7 @@ RETRY_S = 30.0
 """How often refused files are tried again unchanged: a CA bundle that they name may exist again."""
 RENDER_WAIT_S = 70.0
 """How long a deploy waits for renderers: two runs of Helm up to their deadline."""
+NO_MANIFESTS: Mapping[ApplicationName, Manifests] = {}
 
 
 def _files(directory: Path, folders: Iterable[Path] = ()) -> list[Path]:
@@ -67,7 +68,7 @@ class PolicySource:
         self._certificates: dict[str, str] = {"": ""}
         self._bundles: tuple[Path, ...] = ()
         self._folders: tuple[Path, ...] = ()
-        self.manifests: Mapping[ApplicationName, Manifests] = {}
+        self.manifests = NO_MANIFESTS
         self.manifest_problems: Mapping[ApplicationName, tuple[Problem, ...]] = {}
         self._manifest_folders: tuple[Path, ...] = ()
         self.renderings = Renderings(renderer)
@@ -116,8 +117,19 @@ class PolicySource:
         return self._read(map(Path, sorted(bundles_of(policy))))
 
     def read_ca(self, path: str) -> str:
-        """The certificates of a bundle that a loaded policy names."""
-        return self._certificates[path]
+        """The certificates of a bundle as it was loaded with a policy, or else as it is now. Raises LocalFault."""
+        return self._certificates[path] if path in self._certificates else read_certificates(path)
+
+    def latest_manifests(self) -> Mapping[ApplicationName, Manifests]:
+        """The same object until a file changes."""
+        return self.manifests
+
+    def require_valid(self) -> None:
+        """Raises UsageError while the files have problems."""
+        if self.problems:
+            raise UsageError(
+                f"the policy files are invalid, and manifests are read with them: {self.problems[0]}"
+            )
 
     def _read(self, bundles: Iterable[Path]) -> dict[str, str]:
         """Read a bundle. Raises PolicyError if it is gone since the files were checked."""

@@ -50,8 +50,8 @@ class Ports:
     api_servers: Mapping[ClusterName, ApiServer]
     identity: Identity
     sender: Sender | None = None
-    replica: Replica | None = None
-    """The store, if it is on several machines."""
+    shared_store: Replica | None = None
+    """The store again, if several controllers share it on etcd."""
     closed: Mapping[ClusterName, str] = field(default_factory=dict)
     access_warnings: Sequence[AccessWarning] = ()
     unreadable_keys: Mapping[ZoneName, str] = field(default_factory=dict)

@@ -3,7 +3,6 @@
 import asyncio
 from typing import Any
 
-from failover.controller.adapters import read_text
 from failover.controller.clock import SystemClock
 from failover.controller.state.observed import workloads_at, workloads_signal, zone_names
 from failover.controller.state.probes import probe_targets
@@ -15,6 +14,7 @@ from failover.model.observation import ProbeResult, Signal
 from failover.model.policy import Policy
 from failover.model.records import ZoneState
 from failover.model.text import without_name
+from failover.policy.certificates import read_certificates
 from failover.probes import ProberSet, build_definitions
 from failover.probes.cluster_state import nodes_result, result_of
 
@@ -56,7 +56,7 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
         targets = probe_targets(policy, await _zones_with_named_members(policy, unread))
         definitions = [
             each
-            for item in build_definitions(policy, servers, read_text, targets)
+            for item in build_definitions(policy, servers, read_certificates, targets)
             for each in item.by_address()
         ]
         try:

@@ -1,79 +1,63 @@
-"""Keeps a controller ready to lead: it follows the journal, and looks after the store's members. And ends a leadership that another should have."""
+"""Keeps a controller ready to lead, and its status useful while another one leads. Each loop runs until it is cancelled."""
 
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
-from failover.controller.fence_sweep import FAR_ABOVE
+from failover.controller.journal_reader import JournalReader
 from failover.controller.peers import Peers
 from failover.controller.state.context import Context
 from failover.controller.status.document import STATUS_KEY
 from failover.model.codec import canonical_json
 from failover.model.errors import Conflict, StoreDoubt, StoreError
 from failover.model.ports import Replica
-from failover.model.store_member import LEFT_BEHIND
-
-if TYPE_CHECKING:
-    from failover.controller.app import Controller
+from failover.model.store_member import StoreMember
+from failover.status.document import Status
 
 FOLLOW_EVERY_S, MEMBERS_EVERY_S, STATUS_EVERY_S = 0.25, 5.0, 1.0
 
 
-async def follow_journal(controller: "Controller") -> None:
-    """Until it is cancelled. A controller that meets an entry which it cannot read does not lead."""
-    context, reader, replica = controller.context, controller.journal_reader, controller.ports.replica
-    while True:
-        try:
-            if controller.acting:
-                await reader.keep_checkpoint()
-            elif context.leadership.lease is None:
-                await reader.catch_up()
-                await context.load_people()
-                if context.leadership.lease is None:
-                    context.doubt, controller.peers.unfit = context.operator_state.doubt, ""
-                    controller.followed_at = context.now().mono if replica and not replica.trouble else None
-        except StoreDoubt as error:
-            controller.peers.unfit = str(error)
-        except (StoreError, Conflict):
-            controller.followed_at = None
-        await controller.ports.clock.sleep(FOLLOW_EVERY_S)
+class Standby:
+    """`members`: of etcd, as last read. `followed_at`: when this standby was last up to date with etcd; None if it is not."""
 
+    def __init__(self, context: Context, reader: JournalReader, peers: Peers) -> None:
+        self._context, self._reader, self._peers = context, reader, peers
+        self.members: tuple[StoreMember, ...] = ()
+        self.followed_at: float | None = None
 
-async def watch_members(controller: "Controller", replica: Replica) -> None:
-    """Until it is cancelled."""
-    while True:
-        controller.members = await replica.members()
-        await controller.ports.clock.sleep(MEMBERS_EVERY_S)
+    async def follow_journal(self) -> None:
+        """A standby reads the leader's new entries. The leader writes checkpoints, from which a standby starts."""
+        context = self._context
+        while True:
+            try:
+                if context.leadership.acting(context.now()):
+                    await self._reader.keep_checkpoint()
+                elif context.leadership.lease is None:
+                    await self._catch_up()
+            except StoreDoubt as error:
+                self._peers.unfit = str(error)  # a controller that cannot read an entry must not lead
+            except (StoreError, Conflict):
+                self.followed_at = None
+            await context.ports.clock.sleep(FOLLOW_EVERY_S)
 
+    async def _catch_up(self) -> None:
+        context, shared = self._context, self._context.ports.shared_store
+        await self._reader.catch_up()
+        await context.load_people()
+        if context.leadership.lease is None:  # it may have taken the lease while it read
+            context.doubt, self._peers.unfit = context.operator_state.doubt, ""
+            self.followed_at = context.now().mono if shared and not shared.trouble else None
 
-async def show_own_view(controller: "Controller", replica: Replica) -> None:
-    """Until it is cancelled. While the copy cannot follow etcd, people get this controller's verdicts instead of old ones."""
-    while True:
-        if replica.trouble and not controller.acting:
-            with suppress(StoreError):
-                await replica.show_locally(STATUS_KEY, canonical_json(controller.status()))
-        await controller.ports.clock.sleep(STATUS_EVERY_S)
+    async def watch_members(self, shared: Replica) -> None:
+        """Reads etcd's members for the status."""
+        while True:
+            self.members = await shared.members()
+            await self._context.ports.clock.sleep(MEMBERS_EVERY_S)
 
-
-def leave_if_left_behind(context: Context) -> bool:
-    """A controller that another was detached from must never take an epoch above that one's."""
-    journal, replica = context.journal, context.ports.replica
-    if replica is None or replica.trouble or not journal.head:
-        return False
-    if behind := context.observed.highest_fence(context.policy.fleet.name) > journal.epoch + FAR_ABOVE // 2:
-        replica.leave(LEFT_BEHIND)
-    return behind
-
-
-async def hand_over(context: Context, peers: Peers) -> bool:
-    """Gives the lease up if another controller should have it."""
-    if leave_if_left_behind(context):
-        context.emit_event("standby", LEFT_BEHIND)
-    elif peers.outdone:
-        context.emit_event(
-            "standby",
-            f"handing over to {peers.better()}: it reaches vantages or clusters, and this controller none",
-        )
-    else:
-        return False
-    await context.leadership.give_up()
-    return True
+    async def show_own_status(self, shared: Replica, status: Callable[[], Status]) -> None:
+        """While etcd is out of reach, replaces the leader's old status in the local copy by this controller's own."""
+        context = self._context
+        while True:
+            if shared.trouble and not context.leadership.acting(context.now()):
+                with suppress(StoreError):
+                    await shared.show_locally(STATUS_KEY, canonical_json(status()))
+            await context.ports.clock.sleep(STATUS_EVERY_S)

@@ -31,11 +31,7 @@ PROGRAMS = {
 IMPORTED = (
     "failover.cli.commands.registry",
     "failover.cli.controller_process",
-    "failover.cli.controller_policy",
-    "failover.controller.adapters",
-    "failover.controller.app",
     "failover.web.vantage",
-    "failover.web.server",
 )
 """What `failover run` and `failover vantage` import once they know their command."""
 POLL_S = 0.01

@@ -44,7 +44,7 @@ _FIELDS = (
 
 
 def trigger_of(cron: str, timezone: str = "UTC", jitter_s: float = 0.0) -> Any:
-    """The APScheduler trigger of an expression. Raises CronError for whatever the calendar could not run.
+    """The APScheduler trigger of an expression, without jitter. Raises CronError if the calendar could not run it with `jitter_s`.
 
     Where both day and weekday are named, cron means either; where one begins with `*`, it means both.
     """
@@ -61,7 +61,7 @@ def trigger_of(cron: str, timezone: str = "UTC", jitter_s: float = 0.0) -> Any:
         raise
     except (ValueError, TypeError, LookupError, OverflowError) as error:
         raise CronError(f"{cron!r} cannot be scheduled: {error}") from None
-    return OrTrigger(made, jitter=jitter_s or None)
+    return OrTrigger(made)
 
 
 def translated(cron: str) -> dict[str, str]:

@@ -81,7 +81,7 @@ async def _play(folder: Path) -> dict[str, float]:
         clock=clock, store=store, timing=Timing(), guards=GuardSettings(), **changes
     )
     assert fleet.controller is not None
-    await fleet.controller.use_manifests(_manifests(fleet_policy))
+    await fleet.controller.in_force.use_manifests(_manifests(fleet_policy))
     found = {"deploy": await _deploy(fleet)}
     await _calm(fleet)
     found["memory"], found["highest"] = _resident_mib(), _highest_mib()
@@ -93,7 +93,7 @@ async def _play(folder: Path) -> dict[str, float]:
     assert answer["empty"], answer
     render.print_message(", ".join(f"{name} {value:.1f}" for name, value in found.items()))
     await _calm(fleet)
-    await fleet.controller.use_manifests(_manifests(fleet_policy, greeting="good evening"))
+    await fleet.controller.in_force.use_manifests(_manifests(fleet_policy, greeting="good evening"))
     await _deploy(fleet)
     found["change"] = _last_of_hundred(fleet)
     await fleet.stop()

@@ -49,7 +49,7 @@ async def _play(folder: Path) -> float:
         clock=clock, store=store, timing=TIMING, guards=GuardSettings(), applications=applications
     )
     assert fleet.controller is not None
-    await fleet.controller.use_manifests({SITE: _manifests(clusters)})
+    await fleet.controller.in_force.use_manifests({SITE: _manifests(clusters)})
     fleet.kill_cluster(AWAY)
     await fleet.until(lambda: _over(fleet, RunKind.EVACUATION), seconds=PATIENCE_S)
     answer = await fleet.controller.command(

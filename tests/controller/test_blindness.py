@@ -56,7 +56,7 @@ def stop_primary(fleet: TwinFleet, on: bool) -> None:
 
 def lose_file(fleet: TwinFleet, on: bool) -> None:
     gone = Problem(file="policies", sentence="the CA bundle /etc/failover/ca.pem does not exist")
-    fleet.controller.problems = lambda: (gone,) if on else ()
+    fleet.controller.in_force.source.problems = (gone,) if on else ()
 
 
 def silence(fleet: TwinFleet, on: bool) -> None:
@@ -273,7 +273,7 @@ def test_a_reference_that_is_never_asked_is_told(addresses: tuple[str, ...], wor
         changed = replace(
             fleet.policy, fleet=replace(fleet.policy.fleet, vantages=vantages), generation="next"
         )
-        await fleet.controller.use_policy(changed)
+        await fleet.controller.in_force.use_policy(changed)
         await fleet.until(lambda: "reference-unasked" in alerts(fleet), seconds=60)
         assert words in alert(fleet, "reference-unasked")["sentence"]
         await fleet.stop()
@@ -284,7 +284,7 @@ def test_a_reference_that_is_never_asked_is_told(addresses: tuple[str, ...], wor
 def test_a_policy_without_a_file_that_was_there_says_what_left_with_it() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        await fleet.controller.use_policy(replace(fleet.policy, applications=(), generation="next"))
+        await fleet.controller.in_force.use_policy(replace(fleet.policy, applications=(), generation="next"))
         assert any(line.endswith("; no longer in it: application shop") for line in fleet.log.lines)
         await fleet.stop()
 

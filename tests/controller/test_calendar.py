@@ -1,10 +1,12 @@
 """The calendar: cron as people write it, jobs as guarded as people, and nothing that passes a missed run off as health."""
 
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
+from failover.controller.app import Controller
 from failover.controller.schedule.calendar import Calendar
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ScheduleName
@@ -55,17 +57,24 @@ async def wrong() -> str:
     return "north-1: may not patch deployments/scale"
 
 
+def calendar_of(
+    controller: Controller | None, *schedules: Schedule, validate: Callable[[], Awaitable[str]] = all_good
+) -> Calendar:
+    """Puts these schedules in force. The calendar does not run yet."""
+    assert controller is not None
+    controller.context.use_policy(replace(controller.policy, schedules=schedules))
+    return Calendar(controller.context, controller.execute, controller.status, validate=validate)
+
+
 def test_a_job_that_fails_is_unknown_and_journaled() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        calendar = Calendar(fleet.controller, validate=wrong)
-        calendar.update(replace(fleet.policy, schedules=(schedule(JobKind.VALIDATE),)))
+        calendar = calendar_of(fleet.controller, schedule(JobKind.VALIDATE), validate=wrong)
         finished = await calendar.run_now(schedule(JobKind.VALIDATE))
         assert finished.result == "failed"
         assert calendar.rows()[0]["result"] == "unknown (failed)"
         assert fleet.disk.journal[-1].entry == finished
-        again = Calendar(fleet.controller, validate=all_good)
-        again.update(replace(fleet.policy, schedules=(schedule(JobKind.VALIDATE),)))
+        again = calendar_of(fleet.controller, schedule(JobKind.VALIDATE))
         again.remember(tuple(fleet.disk.journal))
         assert again.rows()[0]["result"] == "unknown (failed)"
         await fleet.stop()
@@ -76,7 +85,7 @@ def test_a_job_that_fails_is_unknown_and_journaled() -> None:
 def test_deep_probe_and_report_say_what_they_saw() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        calendar = Calendar(fleet.controller, validate=all_good)
+        calendar = calendar_of(fleet.controller)
         assert (await calendar.run_now(schedule(JobKind.DEEP_PROBE))).result == "done"
         assert "3 HEALTHY" in (await calendar.run_now(schedule(JobKind.REPORT))).sentence
         fleet.clusters[next(iter(fleet.clusters))].faults.down = True
@@ -89,7 +98,7 @@ def test_deep_probe_and_report_say_what_they_saw() -> None:
 def test_nothing_starts_while_paused_or_during_a_run() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        calendar = Calendar(fleet.controller, validate=all_good)
+        calendar = calendar_of(fleet.controller)
         drain = schedule(JobKind.DRAIN, domain="region/north")
         await fleet.controller.command({**PERSON, "verb": "pause"})
         paused = await calendar.run_now(drain)

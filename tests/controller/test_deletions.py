@@ -265,7 +265,7 @@ def test_what_another_application_needs_is_not_deleted() -> None:
         theirs = manifest("Deployment", "reader", {"spec": spec}, version="apps/v1", replicas=3)
         more = Manifests(application=reader, objects=(theirs,), clusters=site.clusters)
         assert site.fleet.controller is not None
-        await site.fleet.controller.use_manifests({**ours, reader: more})
+        await site.fleet.controller.in_force.use_manifests({**ours, reader: more})
         await site.deploy(applications=[SITE, reader])
         with pytest.raises(
             Refused, match="needed: Deployment/site/reader of reader needs ConfigMap/site/pages"

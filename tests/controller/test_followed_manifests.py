@@ -98,7 +98,7 @@ def test_a_deploy_takes_the_files_of_this_moment_and_refuses_broken_ones() -> No
         controller = fleet.controller
         assert controller is not None
         releases = controller.context.releases
-        releases.read_files = lambda: controller.use_manifests({shop: found})
+        releases.read_files = lambda: controller.in_force.use_manifests({shop: found})
         asked = {**PERSON, "verb": "plan", "kind": "deploy"}
         answer = await controller.command(asked)
         assert "pages" in str(answer["plan"])

@@ -68,7 +68,7 @@ def test_a_name_that_left_the_policy_is_told_and_pages_for_a_dead_address() -> N
             await start(fleet, kind, domain="region/west", overrides=["not-stable"])
             await ended(fleet)
         (shop,) = policy().applications
-        await fleet.controller.use_policy(
+        await fleet.controller.in_force.use_policy(
             policy(applications=(replace(shop, dns=()),), generation="fedcba9876543210")
         )
         await fleet.clock.sleep(30)
@@ -132,7 +132,9 @@ def test_a_cluster_that_left_the_placement_loses_its_address_when_it_dies() -> N
             workloads=(replace(shop.workloads[0], placement=shop.workloads[0].placement[1:]),),
             dns=(replace(shop.dns[0], clusters=shop.dns[0].clusters[1:]),),
         )
-        await fleet.controller.use_policy(policy(applications=(smaller,), generation="fedcba9876543210"))
+        await fleet.controller.in_force.use_policy(
+            policy(applications=(smaller,), generation="fedcba9876543210")
+        )
         await fleet.clock.sleep(30)
         assert told(fleet) == ("WARNING", {"name-holds": "warn"})
         fleet.kill_cluster("north-1")

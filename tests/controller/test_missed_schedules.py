@@ -1,20 +1,18 @@
 """Only the leader runs the calendar, and scheduled jobs that were missed are reported as missed."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
-from types import SimpleNamespace
+from datetime import timedelta
 
 import pytest
-from apscheduler.schedulers.asyncio import AsyncIOScheduler
 
 from failover.controller.schedule.calendar import Calendar
 from failover.lab.virtual import run_virtual
 from failover.model.errors import StoreUnavailable
 from failover.model.journal import JobFinished
-from failover.model.policy import Policy
 from failover.model.schedule import JobKind, Schedule
-from tests.controller.test_calendar import all_good, schedule
+from tests.controller.test_calendar import all_good, calendar_of, schedule
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.twin_fleet import TwinFleet
 
@@ -22,24 +20,27 @@ OFTEN = schedule(JobKind.REPORT, cron="*/4 * * * *")
 FAR = timedelta(minutes=4)
 
 
-@pytest.fixture(autouse=True)
-def _no_real_minutes(monkeypatch: pytest.MonkeyPatch) -> None:
-    """APScheduler goes by the machine's clock: a real minute that begins during a story in virtual time must start no job."""
-    monkeypatch.setattr(AsyncIOScheduler, "_start_timer", lambda self, seconds: None)
+RUNNING: dict[Calendar, asyncio.Task[None]] = {}
 
 
-def with_schedules(fleet: TwinFleet, *schedules: Schedule) -> Policy:
-    return replace(fleet.policy, schedules=schedules)
-
-
-async def at_work(fleet: TwinFleet, *schedules: Schedule) -> Calendar:
-    """The calendar of the controller that lives now, with these schedules."""
-    assert fleet.controller is not None
-    calendar = Calendar(fleet.controller, validate=all_good)
-    calendar.update(with_schedules(fleet, *schedules))
-    await calendar.follow_duty()
-    await asyncio.sleep(0)
+async def at_work(
+    fleet: TwinFleet, *schedules: Schedule, validate: Callable[[], Awaitable[str]] = all_good
+) -> Calendar:
+    """The running calendar of the controller that lives now, with these schedules."""
+    calendar = calendar_of(fleet.controller, *schedules, validate=validate)
+    RUNNING[calendar] = asyncio.ensure_future(calendar.run())
+    await fleet.clock.sleep(1)
     return calendar
+
+
+def stop(calendar: Calendar) -> None:
+    RUNNING.pop(calendar).cancel()
+
+
+async def change(fleet: TwinFleet, *schedules: Schedule) -> None:
+    assert fleet.controller is not None
+    fleet.controller.context.use_policy(replace(fleet.policy, schedules=schedules))
+    await fleet.clock.sleep(1)
 
 
 async def reborn(fleet: TwinFleet, after: timedelta) -> None:
@@ -60,7 +61,7 @@ def test_jobs_missed_without_a_leader_are_unknown_and_reported_once() -> None:
         fleet = await a_healthy_fleet()
         first = await at_work(fleet, OFTEN)
         assert (await first.run_now(OFTEN)).result == "done"
-        first.stop()
+        stop(first)
         await reborn(fleet, after=FAR * 2)
         second = await at_work(fleet, OFTEN)
         (row,) = second.rows()
@@ -71,12 +72,12 @@ def test_jobs_missed_without_a_leader_are_unknown_and_reported_once() -> None:
         assert row["at"] > "2026-01-01T12:08", "noted when somebody was there again"
         assert results(fleet) == [("nightly", "done"), ("nightly", "missed")]
         assert any("schedule nightly: missed: was due at" in line for line in fleet.log.lines)
-        second.stop()
+        stop(second)
         await reborn(fleet, after=timedelta(seconds=10))
         third = await at_work(fleet, OFTEN)
         assert third.rows()[0]["result"] == "unknown (missed)"
         assert results(fleet) == [("nightly", "done"), ("nightly", "missed")], "it is told once"
-        third.stop()
+        stop(third)
         await fleet.stop()
 
     run_virtual(story())
@@ -94,9 +95,9 @@ def test_a_schedule_that_changed_while_no_controller_ran_was_not_missed(changed:
     async def story() -> None:
         fleet = await a_healthy_fleet()
         unchanged = replace(OFTEN, name="unchanged")
-        (await at_work(fleet, OFTEN, unchanged)).stop()
+        stop(await at_work(fleet, OFTEN, unchanged))
         await reborn(fleet, after=FAR)
-        (await at_work(fleet, changed, unchanged)).stop()
+        stop(await at_work(fleet, changed, unchanged))
         assert results(fleet) == [("unchanged", "missed")]
         await fleet.stop()
 
@@ -111,8 +112,7 @@ def test_a_standby_does_nothing_and_learns_from_the_journal_when_it_takes_over()
         acting = await at_work(fleet, OFTEN)
         fleet.controller = None
         standby = fleet.boot()
-        waiting = Calendar(standby, validate=all_good)
-        waiting.update(with_schedules(fleet, OFTEN))
+        waiting = calendar_of(standby, OFTEN)
         told = len(fleet.log.lines)
         turning = asyncio.ensure_future(waiting.run())
         await fleet.clock.sleep(60)
@@ -129,7 +129,7 @@ def test_a_standby_does_nothing_and_learns_from_the_journal_when_it_takes_over()
         await fleet.clock.sleep(1)
         turning.cancel()
         await asyncio.gather(turning, return_exceptions=True)
-        acting.stop()
+        stop(acting)
         await fleet.stop()
 
     run_virtual(story())
@@ -150,10 +150,10 @@ def test_an_invalid_schedule_is_reported_and_stops_no_other() -> None:
         assert "no time zone 'Europe/Berln'" in rows["zone"]["sentence"]
         assert "never comes due" in rows["never"]["sentence"]
         assert rows["nightly"]["next"] is not None
-        assert sum("is not valid: " in line for line in fleet.log.lines) == 3
-        calendar.update(with_schedules(fleet, replace(wrong[0], cron="*/30 * * * *"), OFTEN))
+        assert sum(" schedule.refused " in line for line in fleet.log.lines) == 3
+        await change(fleet, replace(wrong[0], cron="*/30 * * * *"), OFTEN)
         assert calendar.rows()[0]["next"] is not None
-        calendar.stop()
+        stop(calendar)
         await fleet.stop()
 
     run_virtual(story())
@@ -163,96 +163,84 @@ def test_a_policy_change_forgets_no_run_that_waits_out_its_jitter() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
         calendar = await at_work(fleet, replace(OFTEN, jitter_s=200.0))
-        soon = datetime.now(UTC) + timedelta(minutes=7)  # came due, and is put off by its jitter
-        calendar._scheduler.modify_job("nightly", next_run_time=soon)
         due = calendar.rows()[0]["next"]
-        calendar.update(with_schedules(fleet, replace(OFTEN, jitter_s=200.0, reason="for another reason")))
-        assert calendar.rows()[0]["next"] == due
-        calendar.update(with_schedules(fleet, replace(OFTEN, cron="30 3 * * *")))
-        assert calendar.rows()[0]["next"] != due
-        calendar.update(with_schedules(fleet, replace(OFTEN, suspended=True)))
+        assert "2026-01-01T12:04:02" < due < "2026-01-01T12:07:21"
+        await fleet.until(lambda: fleet.clock.now().wall.minute == 4, seconds=240)
+        await change(fleet, replace(OFTEN, jitter_s=200.0, reason="for another reason"))
+        assert (calendar.rows()[0]["next"], results(fleet)) == (due, [])
+        await fleet.until(lambda: results(fleet), seconds=200)
+        assert calendar.rows()[0]["at"] >= due
+        await change(fleet, replace(OFTEN, cron="30 3 * * *"))
+        assert calendar.rows()[0]["next"].startswith("2026-01-02T03:30:00")
+        await change(fleet, replace(OFTEN, suspended=True))
         assert calendar.rows()[0]["next"] == "suspended"
-        assert calendar._scheduler.get_jobs() == []
-        calendar.stop()
+        await fleet.clock.sleep(FAR.total_seconds())
+        assert results(fleet) == [("nightly", "done")]
+        stop(calendar)
         await fleet.stop()
 
     run_virtual(story())
 
 
-def test_whatever_breaks_in_a_job_is_a_failed_run() -> None:
-    async def broken() -> str:
-        raise RuntimeError("the disk is on fire")
-
-    async def story() -> None:
-        fleet = await a_healthy_fleet()
-        check = schedule(JobKind.VALIDATE)
-        calendar = await at_work(fleet, check)
-        assert (await calendar.run_now(check)).result == "done"
-        calendar._validate = broken
-        calendar._scheduler.modify_job("nightly", next_run_time=datetime.now(UTC))
-        await fleet.until(lambda: calendar.rows()[0]["result"] != "done", seconds=30)
-        (row,) = calendar.rows()
-        assert row["result"] == "unknown (failed)"
-        assert row["sentence"].endswith("failed unexpectedly: RuntimeError: the disk is on fire")
-        await fleet.clock.sleep(1)
-        assert results(fleet) == [("nightly", "done"), ("nightly", "failed")]
-        calendar.stop()
-        await fleet.stop()
-
-    run_virtual(story())
+async def broken() -> str:
+    raise RuntimeError("the disk is on fire")
 
 
-DUE = datetime(2026, 1, 1, 13, tzinfo=UTC)
+async def hangs() -> str:
+    await asyncio.Event().wait()
+    return ""
 
 
 @pytest.mark.parametrize(
-    ("event", "result", "sentence"),
+    ("validate", "result", "sentence"),
     [
-        ({"scheduled_run_time": DUE}, "missed", "this controller was too late to start it"),
-        ({"scheduled_run_times": [DUE]}, "missed", "the previous job had not ended"),
         (
-            {"scheduled_run_time": DUE, "exception": OSError("no")},
+            broken,
             "failed",
-            "failed unexpectedly: OSError: no",
+            "the job of 2026-01-01 12:01 UTC failed unexpectedly: RuntimeError: the disk is on fire",
         ),
+        (hangs, "missed", "was due at 2026-01-01 12:02 UTC, and the previous job had not ended"),
     ],
 )
-def test_what_the_scheduler_says_of_a_run_is_journaled(event: dict, result: str, sentence: str) -> None:
+def test_a_job_that_breaks_or_hangs_is_journaled(
+    validate: Callable[[], Awaitable[str]], result: str, sentence: str
+) -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        calendar = await at_work(fleet, OFTEN)
-        await calendar.run_now(OFTEN)
-        calendar.heard(SimpleNamespace(job_id="nightly", **event))
-        await fleet.clock.sleep(1)
+        calendar = await at_work(fleet, schedule(JobKind.VALIDATE, cron="* * * * *"), validate=validate)
+        await fleet.until(lambda: results(fleet), seconds=130)
         (row,) = calendar.rows()
-        assert row["result"] == f"unknown ({result})"
-        assert "2026-01-01 13:00 UTC" in row["sentence"]
-        assert sentence in row["sentence"]
-        assert results(fleet)[-1] == ("nightly", result)
-        calendar.stop()
+        assert (row["result"], row["sentence"]) == (f"unknown ({result})", sentence)
+        assert results(fleet) == [("nightly", result)]
+        stop(calendar)
         await fleet.stop()
 
     run_virtual(story())
 
 
-def test_apscheduler_runs_it_and_tells_of_a_job_that_hangs() -> None:
-    async def hangs() -> str:
-        await asyncio.Event().wait()
-        return ""
-
+@pytest.mark.parametrize(("cron", "result"), [("*/4 * * * *", "done"), ("10 * * * *", "missed")])
+def test_times_that_a_jump_of_the_clock_passes_are_merged_into_the_last(cron: str, result: str) -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        check = schedule(JobKind.VALIDATE)
-        calendar = await at_work(fleet, check)
-        calendar._validate = hangs
-        calendar._scheduler.modify_job("nightly", next_run_time=datetime.now(UTC))
-        await fleet.clock.sleep(1)
-        assert calendar.rows()[0]["result"] is None, "it runs"
-        calendar._scheduler.modify_job("nightly", next_run_time=datetime.now(UTC))
-        await fleet.until(lambda: calendar.rows()[0]["result"] == "unknown (missed)", seconds=30)
-        assert "the previous job had not ended" in calendar.rows()[0]["sentence"]
-        calendar.stop()
-        await fleet.clock.sleep(1)
+        calendar = await at_work(fleet, replace(OFTEN, cron=cron))
+        fleet.clock.wall_offset += timedelta(hours=2)
+        await fleet.clock.sleep(5)
+        assert results(fleet) == [("nightly", result)]
+        late = "was due at 2026-01-01 13:10 UTC, and this controller was too late to start it"
+        assert (calendar.rows()[0]["sentence"] == late) is (result == "missed")
+        stop(calendar)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_survivability_is_computed_soon_after_the_start() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        calendar = await at_work(fleet, schedule(JobKind.SURVIVABILITY))
+        await fleet.until(lambda: results(fleet) == [("nightly", "done")], seconds=65)
+        assert calendar.rows()[0]["next"].startswith("2026-01-02T03:00:00")
+        stop(calendar)
         await fleet.stop()
 
     run_virtual(story())
@@ -262,8 +250,7 @@ def test_a_journal_that_cannot_be_read_is_waited_for() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
         assert fleet.controller is not None
-        calendar = Calendar(fleet.controller, validate=all_good)
-        calendar.update(with_schedules(fleet, OFTEN))
+        calendar = calendar_of(fleet.controller, OFTEN)
         store, read = fleet.controller.ports.store, fleet.controller.ports.store.get
         troubles = [StoreUnavailable("locked"), StoreUnavailable("locked")]
 
@@ -299,7 +286,7 @@ def test_a_paused_fleet_s_job_is_refused_by_name() -> None:
         finished = await calendar.run_now(OFTEN)
         assert finished.result == "refused"
         assert calendar.rows()[0]["result"] == "unknown (refused)"
-        calendar.stop()
+        stop(calendar)
         await fleet.stop()
 
     run_virtual(story())

@@ -19,11 +19,11 @@ def test_a_deploy_that_loses_the_values_halts_before_any_change_until_they_come_
         values = [one.body for one in written[SITE].objects if one.secret]
         assert fleet.controller is not None
         pushed = {SITE: bundle_of(loaded, Path(), fleet.controller.context.releases.key).manifests[0]}
-        await fleet.controller.use_manifests(pushed)
+        await fleet.controller.in_force.use_manifests(pushed)
         name = (await site.command(verb="start", secrets=values))["run"]
         await fleet.crash()
         controller = fleet.boot()
-        await controller.use_manifests(pushed)
+        await controller.in_force.use_manifests(pushed)
 
         def state() -> RunState | None:
             return run.state if (run := controller.context.runs.get(name)) else None

@@ -17,7 +17,7 @@ async def restore(site: SiteFleet) -> str:
     async def validate() -> str:
         return ""
 
-    told = await run_job(site.fleet.controller, NIGHTLY, validate)
+    told = await run_job(site.fleet.controller.context, NIGHTLY, site.fleet.controller.execute, validate)
     await site.fleet.until(lambda: all(run.state.final for run in runs(site.fleet)), seconds=60)
     return told
 

@@ -84,7 +84,7 @@ def test_a_key_that_ends_soon_is_told_of_by_a_zone_that_takes_updates_too() -> N
         fleet.policy = replace(
             fleet.policy, zones=(replace(zone, credentials_expire=day),), generation="another"
         )
-        await controller.use_policy(fleet.policy)
+        await controller.in_force.use_policy(fleet.policy)
         (row,) = controller.status()["zones"]
         assert row["credentials_expire"] == day
         assert row["warnings"] == [f"the credentials expire on {day}"]

@@ -5,7 +5,6 @@ from datetime import timedelta
 from itertools import pairwise
 from typing import Any
 
-from failover.controller.schedule.calendar import Calendar
 from failover.controller.schedule.jobs import JobRefused
 from failover.controller.schedule.time_windows import RETRY_S, Windows
 from failover.lab.virtual import run_virtual
@@ -34,7 +33,7 @@ async def add_window(fleet: TwinFleet, *, begins_in_s: float, duration_s: float 
         weights=((WEST, 4),),
     )
     shop = replace(fleet.policy.applications[0], windows=(window,))
-    await fleet.controller.use_policy(
+    await fleet.controller.in_force.use_policy(
         replace(fleet.policy, applications=(shop,), generation="00000000000000aa")
     )
     return Windows(fleet.controller.context, fleet.controller.execute)
@@ -142,7 +141,7 @@ def test_a_refused_window_does_not_delay_the_others() -> None:
         names = [ApplicationName(name) for name in ("first", "middle", "last")]
         shop = fleet.policy.applications[0]
         copies = tuple(replace(shop, name=name, dns=(), windows=(window,)) for name in names)
-        await fleet.controller.use_policy(
+        await fleet.controller.in_force.use_policy(
             replace(fleet.policy, applications=copies, generation="00000000000000aa")
         )
         tried: list[tuple[str, float]] = []
@@ -178,12 +177,8 @@ def test_a_refused_window_does_not_delay_the_others() -> None:
 def test_the_survivability_job_also_runs_during_a_pause() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet(timing=SLOW_PROBES)
-
-        async def all_good() -> str:
-            return ""
-
         assert fleet.controller is not None
-        calendar = Calendar(fleet.controller, validate=all_good)
+        calendar = fleet.controller.calendar
         await fleet.controller.command({**PERSON, "verb": "pause"})
         ask = Schedule(name=ScheduleName("survivability"), cron="*/30 * * * *", job=JobKind.SURVIVABILITY)
         finished = await calendar.run_now(ask)

@@ -126,7 +126,7 @@ def test_an_existing_name_is_reported_and_unchanged_until_adopted() -> None:
         (second,) = [name for name in shop.dns if name.zone == SECOND]
         more = replace(shop, dns=(*shop.dns, replace(second, name="new.example.test.")))
         fleet.policy = replace(made, applications=(more,), generation="another")
-        await controller.use_policy(fleet.policy)
+        await controller.in_force.use_policy(fleet.policy)
         await fleet.clock.sleep(20)
         (warning,) = warnings(controller)
         assert f"zone {SECOND}: new.example.test. A of shop exists" in warning

@@ -68,7 +68,7 @@ async def two_applications(error: Exception, after_s: float) -> SiteFleet:
     site = await a_site(others=(_reader(READER),))
     theirs = manifest("Deployment", "reader", {"spec": {"template": {}}}, version="apps/v1", replicas=3)
     more = Manifests(application=READER, objects=(theirs,), clusters=site.clusters)
-    await site.fleet.controller.use_manifests({**manifests(site.clusters), READER: more})
+    await site.fleet.controller.in_force.use_manifests({**manifests(site.clusters), READER: more})
     await site.deploy()
     await site.deploy(applications=["reader"])
     port: Any = site.fleet.controller.context.ports.clusters[SOUTH]

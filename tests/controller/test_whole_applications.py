@@ -239,7 +239,7 @@ def test_status_and_deploy_call_a_torn_application_torn_until_a_deploy_can_mend_
         spec = {"spec": {"selector": {"matchLabels": {"app": "cache"}}, "template": template}}
         one = manifests(clusters)[SITE]
         cache = manifest("Deployment", "cache", spec, version="apps/v1", replicas=1)
-        await controller.use_manifests({SITE: replace(one, objects=(*one.objects, cache))})
+        await controller.in_force.use_manifests({SITE: replace(one, objects=(*one.objects, cache))})
         await found.deploy()
         assert set(found.fleet.replicas(ref).values()) == {(1, 1)}
 

@@ -32,7 +32,7 @@ IMPURE = {
 SUPERVISORS = {
     "failover/kube/connect.py",  # one kubeconfig that breaks closes no other cluster
     "failover/cli/main.py",
-    "failover/controller/app.py",  # gives the lease up, and raises again
+    "failover/controller/election.py",  # gives the lease up, and raises again
     "failover/supervision.py",
     "failover/notifiers/threads.py",  # hands the error to the task that waits
     "failover/probes/cadence.py",

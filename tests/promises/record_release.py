@@ -55,7 +55,7 @@ async def a_fleet(**fields: Any) -> SiteFleet:
     found = SiteFleet(
         await a_healthy_fleet(applications=(*policy().applications, application(clusters, **fields)))
     )
-    await found.fleet.controller.use_manifests(manifests(clusters))
+    await found.fleet.controller.in_force.use_manifests(manifests(clusters))
     return found
 
 

@@ -25,7 +25,7 @@ def test_it_stays_divided_and_is_called_torn_until_the_policy_says_together() ->
         site = await a_fleet(together=True)
         controller = site.fleet.controller
         await controller.ports.store.cas(f"releases/{SITE}", 0, RECORDED.read_text())
-        await controller.load_releases()
+        await controller.in_force.load_releases()
         await site.deploy()
         await site.fleet.clock.sleep(30)
         assert totals(site) == [3, 1, 1]
@@ -35,7 +35,7 @@ def test_it_stays_divided_and_is_called_torn_until_the_policy_says_together() ->
 
         written = site.fleet.policy
         said = [replace(one, together_said=True) if one.name == SITE else one for one in written.applications]
-        await controller.use_policy(replace(written, generation="0" * 16, applications=tuple(said)))
+        await controller.in_force.use_policy(replace(written, generation="0" * 16, applications=tuple(said)))
         await site.fleet.clock.sleep(30)
         await site.deploy()
         await site.fleet.clock.sleep(30)

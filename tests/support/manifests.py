@@ -95,7 +95,7 @@ class SiteFleet:
     async def write(self, **values: Any) -> None:
         """The files say this now."""
         assert self.fleet.controller is not None
-        await self.fleet.controller.use_manifests(manifests(self.clusters, **values))
+        await self.fleet.controller.in_force.use_manifests(manifests(self.clusters, **values))
 
     async def command(self, **request: Any) -> dict[str, Any]:
         assert self.fleet.controller is not None

@@ -6,12 +6,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from failover.controller.app import SHIPPED_PACE, Controller, build
+from failover.controller.app import Controller
+from failover.controller.assembly import Host, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
 from failover.controller.ports import ApiServer, Identity, Ports
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
 from failover.lab.twins.receivers import Receivers
+from failover.lab.twins.source import TwinSource
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.lab.twins.zone import TwinZone, ZoneWorld
 from failover.lab.virtual import VirtualClock
@@ -31,9 +33,7 @@ def virtual_pace(timing: Timing) -> Pace:
     stores the status after a command that changes something, and every 15 s; only then does it read what other processes stored.
     """
     tick_s = min(1.0, timing.interval_s / 4)
-    return replace(
-        SHIPPED_PACE, tick_s=tick_s, status_every_s=15.0, conditions_every_s=15.0, meters_its_loop=False
-    )
+    return replace(Pace(), tick_s=tick_s, status_every_s=15.0, conditions_every_s=15.0, meters_its_loop=False)
 
 
 @dataclass(slots=True)
@@ -65,7 +65,7 @@ class TwinFleet:
         self.zones = {zone.name: ZoneWorld(zone, clock) for zone in policy.zones}
         self.log = Log()
         self.receivers = Receivers(clock)
-        self._pace = virtual_pace(policy.fleet.timing) if isinstance(clock, VirtualClock) else SHIPPED_PACE
+        self._pace = virtual_pace(policy.fleet.timing) if isinstance(clock, VirtualClock) else Pace()
         self.silent: set[str] = set()
         """Vantages that send nothing."""
         self.cut_off: set[str] = set()
@@ -175,7 +175,7 @@ class TwinFleet:
             identity=Identity(holder=holder, boot_id=holder, process=self._lives),
             random=self.random,
         )
-        self.controller = build(ports, self.policy, read_ca=lambda path: "", pace=self._pace)
+        self.controller = assemble(ports, self.policy, Host(source=TwinSource(), pace=self._pace))
         self._task = asyncio.ensure_future(self.controller.run())
         return self.controller
 

@@ -5,11 +5,11 @@ from dataclasses import replace
 from typing import Any
 
 from failover.cli.membership.endpoint import private_ranges
-from failover.controller.adapters import read_text
 from failover.kube.owner import WayIn
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import ProbeDefinition, ProbeKind, ProbeResult, Signal
 from failover.model.policy import Policy
+from failover.policy.certificates import read_certificates
 from failover.probes import ProberSet, build_definitions
 
 TIMEOUT_S = 3.0
@@ -69,7 +69,7 @@ async def run_probe(policy: Policy, cluster: ClusterName) -> ProbeResult | None:
     )
     prober = ProberSet(allow_cidrs=policy.fleet.probe_allow_cidrs)
     try:
-        for definition in build_definitions(alone, {}, read_text):
+        for definition in build_definitions(alone, {}, read_certificates):
             return await prober.probe(definition)
     finally:
         await prober.close()

@@ -58,10 +58,8 @@ class CheckCommands:
     async def check_live(self, request: api.Nothing, caller: Caller) -> api.Data:
         context = self._context
         found = await check_live(context.policy, self._status(), context.releases.manifests.values())
-        replica = context.ports.replica
-        return {
-            "results": found + (check_members(context.policy, await replica.members()) if replica else [])
-        }
+        shared = context.ports.shared_store
+        return {"results": found + (check_members(context.policy, await shared.members()) if shared else [])}
 
     async def _zones(self, check: Callable[..., Awaitable[object]], request: api.Zones) -> api.Data:
         context = self._context

@@ -3,25 +3,36 @@
 import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from failover.controller.fence_sweep import FAR_ABOVE
+from failover.controller.journal_reader import JournalReader
+from failover.controller.peers import Peers
 from failover.controller.state.caller import Caller
+from failover.controller.state.context import Context
+from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.operator_state import PEOPLE_KEY, Pause
 from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.reasons import Refusal
 from failover.model.text import one_line
 
-if TYPE_CHECKING:
-    from failover.controller.app import Controller
+MakeStore = Callable[[int, dict[str, str]], None]
+"""Makes the local copy a store with this epoch and these documents. It blocks."""
 
 
 class Detaching:
-    """`make_store(epoch, documents)` blocks. `done` is set once the controller has to start anew, on that store."""
+    """`done` is set once the controller has to start anew, on its own store."""
 
-    def __init__(self, controller: "Controller", make_store: Callable[[int, dict[str, str]], None]) -> None:
-        self._controller, self._make_store = controller, make_store
+    def __init__(
+        self,
+        context: Context,
+        inbox: Inbox,
+        peers: Peers,
+        reader: JournalReader,
+        make_store: MakeStore | None,
+    ) -> None:
+        self._context, self._inbox, self._peers = context, inbox, peers
+        self._reader, self._make_store = reader, make_store
         self._answer: api.Data | None = None
         self._lock = asyncio.Lock()
         self.done = asyncio.Event()
@@ -32,20 +43,20 @@ class Detaching:
             return self._answer or await self._detach(request, caller)
 
     async def _detach(self, request: api.Detaching, caller: Caller) -> api.Data:
-        controller, context = self._controller, self._controller.context
-        if controller.ports.replica is None:
+        context = self._context
+        if context.ports.shared_store is None or self._make_store is None:
             raise UsageError("this controller's store is not on etcd, or was detached already")
-        if refusals := list(self._refusals(controller.ports.replica.trouble)):
+        if refusals := list(self._refusals(context.ports.shared_store.trouble)):
             raise Refused(refusals)
-        await controller.journal_reader.catch_up()
+        await self._reader.catch_up()
         await context.load_people()
-        head, lease = context.journal.head, await controller.ports.store.leader()
+        head, lease = context.journal.head, await context.ports.store.leader()
         epoch = (
             max(context.observed.highest_fence(), context.journal.epoch, lease.epoch if lease else 0)
             + FAR_ABOVE
         )
         answer = {
-            "controller": controller.ports.identity.holder,
+            "controller": context.ports.identity.holder,
             "head": head,
             "lacks": max(0, context.proven_head - head),
             "epoch": epoch + 1,
@@ -69,17 +80,17 @@ class Detaching:
         return answer
 
     def _refusals(self, trouble: str) -> Iterator[Refusal]:
-        controller = self._controller
-        if not trouble or controller.context.leadership.lease is not None:
+        context = self._context
+        if not trouble or context.leadership.lease is not None:
             yield Refusal(
                 code="quorum-stands",
                 sentence="this controller reaches etcd, or has done so within one lease: a controller acts, or will in a moment",
             )
-        seen = controller.inbox.hears_of_leader(controller.context.now())
+        seen = self._inbox.hears_of_leader(context.now())
         others = [
             one["holder"]
-            for one in controller.peers.rows()
-            if one["state"] == "acts" and one["holder"] != controller.ports.identity.holder
+            for one in self._peers.rows()
+            if one["state"] == "acts" and one["holder"] != context.ports.identity.holder
         ]
         if seen or others:
             yield Refusal(

@@ -17,7 +17,7 @@ from failover.controller.decisions.deploying import (
     snapshot_for_request,
     with_last_deploy,
 )
-from failover.controller.decisions.hold_commands import HoldCommands, find_domain
+from failover.controller.decisions.hold_commands import find_domain
 from failover.controller.decisions.leaving import leave
 from failover.controller.decisions.missing_rights import DeployRights, check_deploy_rights
 from failover.controller.decisions.open_run import open_run
@@ -93,13 +93,14 @@ class Prepared:
 
 
 class Commands:
-    """All verbs. `alone`: no controller is running, so verdicts come from a single probe from here."""
+    """The verbs about runs, and `others`. `alone`: no controller is running, so verdicts come from a single probe from here."""
 
     def __init__(
         self,
         context: Context,
         runner: Runner,
         definitions: Callable[[], tuple[ProbeDefinition, ...]],
+        others: Verbs,
         *,
         alone: bool = False,
     ) -> None:
@@ -117,7 +118,7 @@ class Commands:
             **verb(api.APPROVE, self.approve),
             **verb(api.ABORT, self.abort),
             **verb(api.RESUME_RUN, self.resume_run),
-            **HoldCommands(context).verbs,
+            **others,
         }
 
     async def execute(self, route: api.Route[Any], request: api.Request, caller: Caller) -> api.Data:

@@ -98,7 +98,7 @@ def require_leader(context: Context) -> None:
 
 def without_store(context: Context) -> str:
     """The reason and the remedy while this controller cannot use etcd; "" while it can."""
-    if context.ports.replica is None or not (trouble := context.ports.replica.trouble):
+    if context.ports.shared_store is None or not (trouble := context.ports.shared_store.trouble):
         return ""
     if trouble == LEFT_BEHIND:
         return f"can change nothing: {trouble} (runbooks/store-without-quorum.md)"

@@ -1,1 +1,1 @@
-"""Runs scheduled jobs and time windows (apscheduler)."""
+"""Runs scheduled jobs and time windows."""

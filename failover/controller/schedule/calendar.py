@@ -1,7 +1,7 @@
-"""Runs the policy's schedules with APScheduler. A missed or failed job counts as unknown, never as healthy.
+"""Runs the policy's schedules. A missed or failed job counts as unknown, never as healthy.
 
-Jobs run on the event loop, one instance each, and missed runs are merged into one. In APScheduler's default thread pool,
-hanging jobs would starve the others.
+APScheduler's triggers say when a job is due, and the `Clock` port says what time it is. Jobs run on the event loop, one
+instance each, and missed times are merged into one.
 
 Only the leader runs the calendar. A new leader learns from the journal how earlier jobs ended, and from `schedule_history`
 since when each schedule exists: what came due since then and did not end was missed.
@@ -9,13 +9,14 @@ since when each schedule exists: what came due since then and did not end was mi
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from datetime import UTC, datetime, timedelta
+from dataclasses import dataclass
+from datetime import datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any
 
-from failover.controller.schedule.jobs import JobRefused, live_problems, run_job
+from failover.controller.schedule.jobs import Command, JobRefused, live_problems, run_job
 from failover.controller.schedule.schedule_history import ScheduleHistory
 from failover.controller.schedule.time_windows import Windows
+from failover.controller.state.context import Context
 from failover.model.codec import to_plain
 from failover.model.errors import Conflict, FailoverError, Refused, StoreError
 from failover.model.ids import Epoch
@@ -24,104 +25,104 @@ from failover.model.policy import Policy
 from failover.model.schedule import JobKind, Schedule
 from failover.policy.cron import CronError, first_due, trigger_of
 from failover.status import document
-from failover.supervision import start_task
-
-if TYPE_CHECKING:
-    from failover.controller.app import Controller
+from failover.supervision import Report, start_task
 
 GRACE_S = 300
+"""A job that would start later than this counts as missed."""
 DUTY_EVERY_S = 0.5
 RETRY_S = 5.0
 FIRST_ANSWER_S = 60.0
+"""Survivability is computed so soon after a leader starts."""
+
+
+@dataclass(slots=True)
+class Job:
+    """A schedule in force. `following(previous, now)`: its trigger's next time. `due`: its next start, with jitter."""
+
+    schedule: Schedule
+    following: Callable[[datetime | None, datetime], datetime | None]
+    due: datetime | None = None
 
 
 class Calendar:
-    """Runs the schedules of one controller. `validate`: in place of `live_problems`."""
+    """Runs the schedules of the policy in force. `validate`: in place of `live_problems`."""
 
     def __init__(
-        self, controller: "Controller", *, validate: Callable[[], Awaitable[str]] | None = None
+        self,
+        context: Context,
+        command: Command,
+        status: Callable[[], document.Status],
+        *,
+        validate: Callable[[], Awaitable[str]] | None = None,
     ) -> None:
-        self._controller = controller
-        self._validate = validate or partial(live_problems, controller)
-        self._schedules: tuple[Schedule, ...] = ()
+        self._context, self._command = context, command
+        self._validate = validate or partial(live_problems, context, status)
+        self._policy: Policy | None = None
+        self._jobs: dict[str, Job] = {}
+        self._refused: dict[str, str] = {}
         self._last: dict[str, JobFinished] = {}
         self._last_at: dict[str, datetime] = {}
-        self._installed: dict[str, Schedule] = {}
-        self._refused: dict[str, str] = {}
-        self._promises = ScheduleHistory(controller.context.ports.store)
-        self._scheduler: Any = None
+        self._promises = ScheduleHistory(context.ports.store)
         self._epoch: Epoch | None = None
-        self._noting: set[asyncio.Task[None]] = set()
-        self._windows = Windows(controller.context, controller.execute)
+        self._running: dict[str, asyncio.Task[None]] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._windows = Windows(context, command)
 
     # -- leadership ----------------------------------------------------------------------------------------------------
 
     async def run(self) -> None:
         """Run until cancelled: active while this controller leads, idle otherwise."""
-        context = self._controller.context
+        context = self._context
+        starter = start_task(
+            self._start_jobs, context.report_defect, restart=True
+        )  # waits for no window's plan
         try:
             while True:
                 try:
-                    await self.follow_duty()
+                    await self._follow_duty()
                     if self._epoch is not None:
                         await self._windows.follow()
                     await context.ports.clock.sleep(DUTY_EVERY_S)
                 except (StoreError, Conflict) as error:
-                    context.notice(
-                        "journal.trouble",
-                        f"the calendar cannot start, the journal cannot be read: {error}",
-                    )
+                    sentence = f"the calendar cannot start, the journal cannot be read: {error}"
+                    context.notice("journal.trouble", sentence)
                     await context.ports.clock.sleep(RETRY_S)
         finally:
-            self.stop()
+            self._lay_down()
+            for task in (starter, *self._tasks):
+                task.cancel()
 
-    async def follow_duty(self) -> None:
+    async def _follow_duty(self) -> None:
         """Start with a new leadership, and stop with its end. Raises StoreError: then nothing has started."""
-        epoch = self._controller.context.leadership.epoch if self._controller.acting else None
+        context, now = self._context, self._context.now()
+        epoch = context.leadership.epoch if context.leadership.acting(now) else None
         if epoch == self._epoch:
             return
         self._lay_down()
-        if epoch is not None:
-            await self._begin(epoch)
-
-    def stop(self) -> None:
-        """Stop the scheduler and cancel running jobs."""
-        self._lay_down()
-        if self._scheduler is not None:
-            self._scheduler.shutdown(wait=False)
-            self._scheduler = None
-
-    def _lay_down(self) -> None:
-        """Start no more jobs. Running ones may end: their changes need the lease anyway."""
-        self._epoch = None
-        self._windows.lay_down()
-        self._installed.clear()
-        if self._scheduler is not None:
-            self._scheduler.remove_all_jobs()
-
-    async def _begin(self, epoch: Epoch) -> None:
-        now = self._controller.context.now().wall
-        self.remember(self._controller.context.journal.jobs.values())
+        if epoch is None:
+            return
+        self.remember(context.journal.jobs.values())
         await self._promises.load()
-        self._start()
         self._epoch = epoch
-        missed = [finished for schedule in self._schedules if (finished := self._missed(schedule, now))]
+        missed = [found for one in context.policy.schedules if (found := self._missed(one, now.wall))]
         self._install()
         for finished in missed:
             await self._keep(finished)
 
-    def _start(self) -> None:
-        from apscheduler.events import EVENT_JOB_ERROR, EVENT_JOB_MAX_INSTANCES, EVENT_JOB_MISSED
-        from apscheduler.schedulers.asyncio import AsyncIOScheduler
+    def _lay_down(self) -> None:
+        """Start no more jobs. Running ones may end: their changes need the lease anyway."""
+        self._epoch, self._jobs = None, {}
+        self._windows.lay_down()
 
-        if self._scheduler is None:
-            self._scheduler = AsyncIOScheduler(timezone="UTC")
-            heard = EVENT_JOB_ERROR | EVENT_JOB_MAX_INSTANCES | EVENT_JOB_MISSED
-            self._scheduler.add_listener(self.heard, heard)
-            self._scheduler.start()
+    def remember(self, entries: Iterable[JournalEntry]) -> None:
+        """Load the last results from the journal."""
+        for entry in entries:
+            if isinstance(entry.entry, JobFinished):
+                self._last[entry.entry.schedule] = entry.entry
+                self._last_at[entry.entry.schedule] = entry.at
 
     def _missed(self, schedule: Schedule, now: datetime) -> JobFinished | None:
-        """Journal the jobs that came due while no controller was leading."""
+        """The result of a job that came due while no controller was leading."""
         last = self._last_at.get(schedule.name)
         since = self._promises.since(schedule, otherwise=last)
         if schedule.suspended or since is None or schedule.job is JobKind.SURVIVABILITY:
@@ -137,85 +138,85 @@ class Calendar:
 
     # -- schedules -----------------------------------------------------------------------------------------------------
 
-    def update(self, policy: Policy) -> None:
-        """Follow the schedules of a new policy."""
-        self._schedules = policy.schedules
-        if self._epoch is not None:
-            self._install()
-
-    def remember(self, entries: Iterable[JournalEntry]) -> None:
-        """Load the last results from the journal."""
-        for entry in entries:
-            if isinstance(entry.entry, JobFinished):
-                self._last[entry.entry.schedule] = entry.entry
-                self._last_at[entry.entry.schedule] = entry.at
-
     def _install(self) -> None:
-        """Adjust the scheduler to the policy. A job whose times did not change keeps its next run, which may be waiting for
-        its jitter.
-        """
-        wanted = {schedule.name: schedule for schedule in self._schedules if not schedule.suspended}
-        for name in [name for name in self._installed if name not in wanted]:
-            self._take_out(name)
-        self._refused = {name: text for name, text in self._refused.items() if name in wanted}
-        for name, schedule in wanted.items():
-            former = self._installed.get(name)
-            if former is not None and times(former) == times(schedule) and self._scheduler.get_job(name):
-                self._scheduler.modify_job(name, args=[schedule])
-                self._installed[name] = schedule
-            else:
-                self._put_in(schedule)
-        self._promises.make(wanted.values(), self._controller.context.now().wall)
-        self._note(self._save_promises())
-
-    def _put_in(self, schedule: Schedule) -> None:
-        name = schedule.name
-        try:
-            trigger = trigger_of(schedule.cron, schedule.timezone, schedule.jitter_s)
-        except CronError as error:
-            self._take_out(name)
-            if self._refused.get(name) != str(error):
+        """Follow the policy in force. A job whose times did not change keeps its next start, with its jitter."""
+        self._policy, now = self._context.policy, self._context.now().wall
+        wanted = [one for one in self._policy.schedules if not one.suspended]
+        before, told, self._jobs, self._refused = self._jobs, self._refused, {}, {}
+        for schedule in wanted:
+            name, former = schedule.name, before.get(schedule.name)
+            try:
+                job = self._jobs[name] = Job(schedule, trigger_of(*times(schedule)).get_next_fire_time)
+            except CronError as error:
                 self._refused[name] = str(error)
-                sentence = f"schedule {name} is not valid: {error}"
-                self._controller.context.notice("schedule.refused", sentence, about=name, schedule=name)
-            return
-        self._scheduler.add_job(
-            self.run_now,
-            trigger,
-            args=[schedule],
-            id=name,
-            coalesce=True,
-            max_instances=1,
-            misfire_grace_time=GRACE_S,
-            replace_existing=True,
-            **self._first(schedule),
-        )
-        self._refused.pop(name, None)
-        self._installed[name] = schedule
+                if told.get(name) != str(error):
+                    sentence = f"schedule {name} is not valid: {error}"
+                    self._context.notice("schedule.refused", sentence, about=name, schedule=name)
+                continue
+            if former is not None and times(former.schedule) == times(schedule):
+                job.due = former.due
+            elif former is None and schedule.job is JobKind.SURVIVABILITY:
+                job.due = now + timedelta(seconds=FIRST_ANSWER_S)
+            else:
+                job.due = self._next(job, None, now)
+        self._promises.make(wanted, now)
+        self._start(self._save_promises)
 
-    def _first(self, schedule: Schedule) -> dict[str, Any]:
-        """The first time of a job. Survivability is computed soon after a leader starts."""
-        if schedule.job is not JobKind.SURVIVABILITY or schedule.name in self._installed:
-            return {}
-        return {"next_run_time": datetime.now(UTC) + timedelta(seconds=FIRST_ANSWER_S)}
-
-    def _take_out(self, name: str) -> None:
-        if self._installed.pop(name, None) is not None and self._scheduler.get_job(name):
-            self._scheduler.remove_job(name)
+    def _next(self, job: Job, previous: datetime | None, now: datetime) -> datetime | None:
+        due, jitter_s = job.following(previous, now), job.schedule.jitter_s
+        return due and due + timedelta(seconds=self._context.ports.random.uniform(0, jitter_s))
 
     async def _save_promises(self) -> None:
         try:
             await self._promises.save(self._epoch)
         except (StoreError, Conflict) as error:
-            self._controller.context.note_store_error(error)
+            self._context.note_store_error(error)
 
-    # -- runs ----------------------------------------------------------------------------------------------------------
+    # -- jobs ----------------------------------------------------------------------------------------------------------
+
+    async def _start_jobs(self) -> None:
+        while True:
+            if self._epoch is not None and self._policy is not self._context.policy:
+                self._install()
+            now = self._context.now().wall
+            for job in self._jobs.values():
+                latest = None
+                while job.due is not None and job.due <= now:
+                    latest, job.due = job.due, self._next(job, job.due, now)
+                if latest is not None:
+                    self._start_job(job.schedule, latest, now)
+            await self._context.ports.clock.sleep(DUTY_EVERY_S)
+
+    def _start_job(self, schedule: Schedule, due: datetime, now: datetime) -> None:
+        name, when = schedule.name, f"{due:%Y-%m-%d %H:%M %Z}"
+
+        def note(result: str, sentence: str) -> None:
+            self._start(
+                partial(self._keep, JobFinished(schedule=name, result=result, sentence=sentence[:500]))
+            )
+
+        def broke(error: Exception) -> None:
+            note("failed", f"the job of {when} failed unexpectedly: {type(error).__name__}: {error}")
+
+        if name in self._running and not self._running[name].done():
+            note("missed", f"was due at {when}, and the previous job had not ended")
+        elif (now - due).total_seconds() > GRACE_S:
+            note("missed", f"was due at {when}, and this controller was too late to start it")
+        else:
+            self._running[name] = self._start(partial(self.run_now, schedule), broke)
+
+    def _start(
+        self, work: Callable[[], Awaitable[object]], report: Report | None = None
+    ) -> asyncio.Task[None]:
+        task = start_task(work, report or self._context.report_defect)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
 
     async def run_now(self, schedule: Schedule) -> JobFinished:
-        """Run one job and journal its result. Unexpected errors are reported by the scheduler (`heard`)."""
-        result, sentence = "done", ""
+        """Run one job and journal its result. Raises only unexpected errors."""
         try:
-            sentence = await run_job(self._controller, schedule, self._validate)
+            result, sentence = "done", await run_job(self._context, schedule, self._command, self._validate)
         except (JobRefused, Refused) as error:
             result, sentence = "refused", str(error)
         except FailoverError as error:
@@ -224,54 +225,27 @@ class Calendar:
         await self._keep(finished)
         return finished
 
-    def heard(self, event: Any) -> None:
-        """Handle APScheduler's events: a job that did not run, or that failed unexpectedly."""
-        error = getattr(event, "exception", None)
-        due = getattr(event, "scheduled_run_time", None) or next(
-            iter(getattr(event, "scheduled_run_times", ())), None
-        )
-        when = f"{due:%Y-%m-%d %H:%M %Z}" if due else "an unknown time"
-        if error is not None:
-            result, sentence = (
-                "failed",
-                f"the job of {when} failed unexpectedly: {type(error).__name__}: {error}",
-            )
-        elif hasattr(event, "scheduled_run_times"):
-            result, sentence = "missed", f"was due at {when}, and the previous job had not ended"
-        else:
-            result, sentence = "missed", f"was due at {when}, and this controller was too late to start it"
-        self._note(
-            self._keep(JobFinished(schedule=str(event.job_id), result=result, sentence=sentence[:500]))
-        )
-
-    def _note(self, work: Any) -> None:
-        """Journal a result from code that cannot await."""
-        task = start_task(lambda: work, self._controller.context.report_defect)
-        self._noting.add(task)
-        task.add_done_callback(self._noting.discard)
-
     async def _keep(self, finished: JobFinished) -> None:
-        context = self._controller.context
+        context = self._context
         self._last[finished.schedule] = finished
         self._last_at[finished.schedule] = context.now().wall
         sentence = f"schedule {finished.schedule}: {finished.result}: {finished.sentence}"
         context.emit_event("schedule.finished", sentence, schedule=finished.schedule)
         try:
-            if self._controller.acting:
+            if context.leadership.acting(context.now()):
                 await context.append([("", finished)])
         except StoreError as error:
             context.emit_event("journal.trouble", str(error))
 
-    # -- events and status ---------------------------------------------------------------------------------------------
+    # -- status --------------------------------------------------------------------------------------------------------
 
     def rows(self) -> list[document.Schedule]:
         """The rows for `status`. Any result but `done` reads as unknown."""
-        return [*(self._row(schedule) for schedule in self._schedules), *self._windows.rows()]
+        return [*(self._row(schedule) for schedule in self._context.policy.schedules), *self._windows.rows()]
 
     def _row(self, schedule: Schedule) -> document.Schedule:
         last = self._last.get(schedule.name)
-        job = self._scheduler.get_job(schedule.name) if self._scheduler is not None else None
-        due = getattr(job, "next_run_time", None)
+        due = self._jobs[schedule.name].due if schedule.name in self._jobs else None
         result = None if last is None else "done" if last.result == "done" else f"unknown ({last.result})"
         sentence = last.sentence if last else ""
         if schedule.name in self._refused:

@@ -3,10 +3,10 @@
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
-from typing import TYPE_CHECKING
 
 from failover.controller.live_check import check_cluster, check_live
 from failover.controller.state.caller import Caller
+from failover.controller.state.context import Context
 from failover.controller.state.observed import zone_names
 from failover.controller.status.survivability import event_of, sentence_of
 from failover.execution.guards.admission import SCHEDULE_PREFIX
@@ -14,62 +14,63 @@ from failover.execution.runs.displaced import displacements
 from failover.model import api
 from failover.model.errors import FailoverError
 from failover.model.schedule import JobKind, Schedule
+from failover.status.document import Status
 
-if TYPE_CHECKING:
-    from failover.controller.app import Controller
+Command = Callable[[api.Route[api.Starting], api.Starting, Caller], Awaitable[api.Data]]
 
 
 class JobRefused(FailoverError):
     """A job must not start now, for this reason."""
 
 
-async def live_problems(controller: "Controller") -> str:
-    """The problems that `validate --live` would find, or ""."""
-    manifests = controller.context.releases.manifests.values()
-    problems = await check_live(controller.policy, controller.status(), manifests)
-    return "; ".join(f"{item['target']}: {item['sentence']}" for item in problems if not item["warning"])
-
-
-async def run_job(
-    controller: "Controller", schedule: Schedule, validate: Callable[[], Awaitable[str]]
-) -> str:
-    """Run one job and return a sentence about its result. Raises JobRefused, Refused, and the adapters' errors."""
-    context = controller.context
-    if not controller.acting:
-        raise JobRefused("this controller is not the leader")
-    if schedule.job is JobKind.SURVIVABILITY:
-        return await check_survivability(controller)
+def require_calm(context: Context) -> None:
+    """Raises JobRefused during a pause or a run."""
     if context.operator_state.pause is not None:
         raise JobRefused(f"paused by {context.operator_state.pause.by}")
     if runs := context.runs_under_way():
         raise JobRefused(f"run {runs[0].id} is under way")
+
+
+async def live_problems(context: Context, status: Callable[[], Status]) -> str:
+    """The problems that `validate --live` would find, or ""."""
+    problems = await check_live(context.policy, status(), context.releases.manifests.values())
+    return "; ".join(f"{item['target']}: {item['sentence']}" for item in problems if not item["warning"])
+
+
+async def run_job(
+    context: Context, schedule: Schedule, command: Command, validate: Callable[[], Awaitable[str]]
+) -> str:
+    """Run one job and return a sentence about its result. Raises JobRefused, Refused, and the adapters' errors."""
+    if not context.leadership.acting(context.now()):
+        raise JobRefused("this controller is not the leader")
+    if schedule.job is JobKind.SURVIVABILITY:
+        return await check_survivability(context)
+    require_calm(context)
     if schedule.job is JobKind.DEEP_PROBE:
-        return await deep_probe(controller)
+        return await deep_probe(context)
     if schedule.job is JobKind.VALIDATE:
         wrong = await validate()
         if wrong:
             raise FailoverError(wrong)
         return "every cluster grants the rights that a failover needs, and every zone accepts updates"
     if schedule.job is JobKind.REPORT:
-        return report_sentence(controller)
+        return report_sentence(context)
     reason = schedule.reason or f"schedule {schedule.name}"
     request = api.Starting(kind=schedule.job.value, domain=schedule.domain, reason=reason, hash="")
-    answer = await controller.execute(api.START, request, Caller(actor=f"{SCHEDULE_PREFIX}{schedule.name}"))
+    answer = await command(api.START, request, Caller(actor=f"{SCHEDULE_PREFIX}{schedule.name}"))
     return f"run {answer['run']} opened" if answer["run"] else "nothing to do"
 
 
-async def check_survivability(controller: "Controller") -> str:
+async def check_survivability(context: Context) -> str:
     """Compute survivability. It changes nothing, so it also runs during a pause or a run."""
-    context = controller.context
     found = await context.survivability()
     context.survives = (context.now().wall, found)
     context.ports.telemetry.emit(event_of(found, context.now().wall))
     return sentence_of(found)
 
 
-async def deep_probe(controller: "Controller") -> str:
+async def deep_probe(context: Context) -> str:
     """Check inventory, access rights and DNS of everything. Raises FailoverError with all problems."""
-    context = controller.context
     policy, ports = context.policy, context.ports
     await context.observed.refresh(policy, ports.clusters, ports.zones)
     wrong = [f"{name}: {text}" for name, text in context.observed.inventory_errors.items()]
@@ -85,9 +86,8 @@ async def deep_probe(controller: "Controller") -> str:
     return f"{len(ports.clusters)} clusters and {len(ports.zones)} zones checked"
 
 
-def report_sentence(controller: "Controller") -> str:
+def report_sentence(context: Context) -> str:
     """The state of the fleet in one sentence."""
-    context = controller.context
     verdicts = Counter(
         item.kind.value for item in context.judgement.verdicts if item.subject.application is None
     )

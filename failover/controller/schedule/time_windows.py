@@ -5,10 +5,10 @@ outage, a run or a pause waits until that is over.
 """
 
 import json
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from failover.controller.schedule.jobs import JobRefused
+from failover.controller.schedule.jobs import Command, JobRefused, require_calm
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import SCHEDULE_PREFIX
@@ -23,7 +23,6 @@ from failover.policy.cron import CronError, first_due
 from failover.policy.windows import active
 from failover.status import document
 
-Command = Callable[[api.Route[api.Starting], api.Starting, Caller], Awaitable[api.Data]]
 WINDOWS_KEY = "windows"
 CHECK_EVERY_S = 1.0
 RETRY_S = 30.0
@@ -141,11 +140,7 @@ class Windows:
 
     async def _start(self, application: Application, window: str) -> str:
         """Open the run; returns "" if nothing has to move."""
-        context = self._context
-        if context.operator_state.pause is not None:
-            raise JobRefused(f"paused by {context.operator_state.pause.by}")
-        if runs := context.runs_under_way():
-            raise JobRefused(f"run {runs[0].id} is under way")
+        require_calm(self._context)
         reason = f"window {window}" if window else "no longer in the policy"
         request = api.Starting(kind="rebalance", applications=[application.name], reason=reason, hash="")
         caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule_of(application.name, window)}")

@@ -1,21 +1,32 @@
 """A simulated controller process: it can be frozen, killed or cut off from the network."""
 
 import asyncio
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from failover.controller.app import Controller
-from failover.model.errors import StoreError
-from failover.model.ids import Epoch
+from failover.lab.twins.source import TwinSource
+from failover.model.ids import ApplicationName, Epoch
+from failover.model.objects import Manifests
 from failover.model.ports import Clock
 from failover.model.time import Now
 
 from .fault_layers import Layers
 from .manifest_folder import ManifestFolder
 
-FOLDER_EVERY_S = 5.0
-"""How often a controller looks for changed manifests. Before a deploy it looks at once."""
+
+class SimSource(TwinSource):
+    """Gives one controller the manifests of the fleet's folder, if there is one."""
+
+    def __init__(self, folder: ManifestFolder | None, holder: str) -> None:
+        super().__init__()
+        self._folder, self._holder = folder, holder
+        self._stamp: object = None
+
+    def latest_manifests(self) -> Mapping[ApplicationName, Manifests]:
+        if self._folder is not None and self._folder.stamp != self._stamp:
+            self._stamp, self.manifests = self._folder.stamp, self._folder.read(self._holder)
+        return self.manifests
 
 
 class ProcessClock:
@@ -67,31 +78,3 @@ class ControllerProcess:
     def responsive(self) -> bool:
         """True if the process runs and is not frozen."""
         return self.alive and self.clock.running.is_set()
-
-
-class FolderReader:
-    """Brings manifests into force in one controller, as `failover run` does."""
-
-    def __init__(self, folder: ManifestFolder, process: ControllerProcess, controller: Controller) -> None:
-        self._folder, self._process, self._controller = folder, process, controller
-        self._taken: object = None
-        controller.context.releases.read_files = self.read
-
-    async def read(self) -> None:
-        """Take on what the files say now. Raises StoreError."""
-        stamp = self._folder.stamp
-        if stamp != self._taken:
-            await self._controller.use_manifests(self._folder.read(self._process.holder))
-            self._taken = stamp
-
-    async def run(self) -> None:
-        """Run the controller, and follow the files."""
-        async with asyncio.TaskGroup() as group:
-            group.create_task(self._follow())
-            group.create_task(self._controller.run())
-
-    async def _follow(self) -> None:
-        while True:
-            with suppress(StoreError):
-                await self.read()
-            await self._process.clock.sleep(FOLDER_EVERY_S)

@@ -4,7 +4,8 @@ import asyncio
 from copy import copy
 from typing import Any
 
-from failover.controller.app import Controller, build
+from failover.controller.app import Controller
+from failover.controller.assembly import Host, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
 from failover.controller.ports import ApiServer, Identity, Ports
@@ -15,7 +16,7 @@ from failover.model.reasons import Refusal
 from failover.model.telemetry import FIGURES, TelemetryEvent
 
 from . import trace
-from .controller_processes import ControllerProcess, FolderReader, ProcessClock
+from .controller_processes import ControllerProcess, ProcessClock, SimSource
 from .simulated_ports import SimClusterPort, SimProber, SimStorePort, SimZonePort
 from .simulated_receivers import SimSender
 from .true_state import TrueState
@@ -30,6 +31,7 @@ PACE = Pace(
     status_every_s=60.0,
     save_every_s=20.0,
     conditions_every_s=15.0,
+    manifests_every_s=5.0,
     meters_its_loop=False,
     keeps_prepared_s=60.0,
 )
@@ -54,6 +56,12 @@ class ProcessLog:
                     at=self._world.mono, holder=self._holder, what=f"{event.name} {event.sentence}"
                 )
             )
+
+
+async def _with_manifests(controller: Controller) -> None:
+    async with asyncio.TaskGroup() as group:
+        group.create_task(controller.in_force.follow_manifests(PACE.manifests_every_s))
+        group.create_task(controller.run())
 
 
 class SimulatedWorld(TrueState):
@@ -153,25 +161,18 @@ class SimulatedWorld(TrueState):
             identity=Identity(holder=process.holder, boot_id="machine-1", process=number),
             random=self.random,
         )
-        process.controller = build(ports, self.policy, read_ca=lambda path: "", pace=PACE)
-        self._listen(process, prober)
-        reader = FolderReader(self.folder, process, process.controller) if self.folder else None
-        process.task = asyncio.ensure_future(reader.run() if reader else process.controller.run())
+
+        def heard(observation: Observation) -> None:
+            """The oracles get these at once; they need no report."""
+            now, actual = self.mono, prober.actual[(*observation.subject.key, observation.signal.value)]
+            self.note_observation(trace.ObservationReceived(now, process.holder, observation, now, actual))
+
+        host = Host(source=SimSource(self.folder, process.holder), pace=PACE, on_observation=heard)
+        process.controller = controller = assemble(ports, self.policy, host)
+        process.task = asyncio.ensure_future(_with_manifests(controller) if self.folder else controller.run())
         self.processes.append(process)
         self.note(trace.ControllerEvent(at=self.mono, holder=process.holder, what="boot"))
         return process
-
-    def _listen(self, process: ControllerProcess, prober: SimProber) -> None:
-        """Pass observations of the controller's own vantage to the oracles at once; they need no report."""
-        controller = process.controller
-        assert controller is not None
-
-        def heard(observation: Observation) -> None:
-            now = self.mono
-            actual = prober.actual[(*observation.subject.key, observation.signal.value)]
-            self.note_observation(trace.ObservationReceived(now, process.holder, observation, now, actual))
-
-        controller.on_own_observation = heard
 
     async def kill(self, process: ControllerProcess) -> None:
         """Kill the process like SIGKILL: it releases no lease and writes nothing more."""

@@ -10,7 +10,7 @@ from typing import Any
 
 from msgspec import structs
 
-from failover.controller import app
+from failover.controller import election
 from failover.controller.decisions import operator_commands
 from failover.controller.runs import apply_changes, raise_fence
 from failover.controller.state import context, leadership
@@ -341,7 +341,7 @@ def takes_for_done() -> list[Patch]:
 
 def begins_anew() -> list[Patch]:
     """A new leader forgets which steps of an open run are done."""
-    real = app.Controller._load_leader_state
+    real = election.Election._load_leader_state
 
     async def take_on(self: Any, looked: bool) -> None:
         await real(self, looked)
@@ -354,7 +354,7 @@ def begins_anew() -> list[Patch]:
             }
             self.context.runs[run.id] = replace(run, steps=steps)
 
-    return [(app.Controller, "_load_leader_state", take_on)]
+    return [(election.Election, "_load_leader_state", take_on)]
 
 
 def forgets_the_fence() -> list[Patch]:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from failover.controller import app, policy_watcher
+from failover.controller import policy_in_force, policy_watcher
 from failover.controller.runs import ready_replicas, wait_steps
 from failover.controller.state import context, steady_clock
 from failover.execution.guards import admission, blast_radius, permits, record_rules, scale_rules
@@ -258,22 +258,22 @@ def empties_a_published_cluster() -> list[Patch]:
 
 
 def half_a_policy() -> list[Patch]:
-    real = app.Controller._install_policy
+    real = policy_in_force.PolicyInForce._install
 
     def install(self: Any, policy: Any) -> None:
         real(self, replace(policy, generation="half"))
 
-    return [(app.Controller, "_install_policy", install)]
+    return [(policy_in_force.PolicyInForce, "_install", install)]
 
 
 def takes_in_half() -> list[Patch]:
     """Take the new policy's generation and fleet, but keep the old applications."""
-    real = app.Controller.use_policy
+    real = policy_in_force.PolicyInForce.use_policy
 
     async def use(self: Any, policy: Any) -> None:
-        await real(self, replace(policy, applications=self.context.policy.applications))
+        await real(self, replace(policy, applications=self._context.policy.applications))
 
-    return [(app.Controller, "use_policy", use)]
+    return [(policy_in_force.PolicyInForce, "use_policy", use)]
 
 
 def takes_a_broken_file() -> list[Patch]:

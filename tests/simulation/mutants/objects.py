@@ -4,13 +4,14 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from failover.controller import app
+from failover.controller.assembly import assemble
 from failover.controller.runs import object_steps, removal_checks, removal_steps
 from failover.controller.state import deletions, observed, releases
 from failover.controller.watches import object_watch
 from failover.execution.guards import object_rules, permits
 from failover.execution.runs import outcome
 from failover.kube.apply import client
+from failover.lab.simulation import world
 from failover.lab.simulation.manifest_folder import SHOP
 from failover.model import deletion
 from failover.model.errors import Refused, UsageError
@@ -179,16 +180,22 @@ def _chained(steps: Any) -> Any:
 
 def unjoin_cascades() -> list[Patch]:
     """It empties a cluster before it lets it go."""
-    real = app.Controller.use_policy
 
-    async def emptying(self: Any, policy: Any) -> None:
-        staying = {entry.name for entry in policy.fleet.clusters}
-        for entry in self.context.policy.fleet.clusters if self.acting else ():
-            if entry.name not in staying:
-                await _drain(self, entry.name)
-        await real(self, policy)
+    def assembled(*arguments: Any) -> Any:
+        controller = assemble(*arguments)
+        real = controller.in_force.use_policy
 
-    return [(app.Controller, "use_policy", emptying)]
+        async def emptying(policy: Any) -> None:
+            staying = {entry.name for entry in policy.fleet.clusters}
+            for entry in controller.policy.fleet.clusters if controller.acting else ():
+                if entry.name not in staying:
+                    await _drain(controller, entry.name)
+            await real(policy)
+
+        controller.in_force.use_policy = emptying  # type: ignore[method-assign]
+        return controller
+
+    return [(world, "assemble", assembled)]
 
 
 async def _drain(controller: Any, cluster: Any) -> None:

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 from failover.controller.app import Controller
-from failover.controller.standby import follow_journal
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.records import RecordSet, RecordType
 from failover.store.etcd.keyspace import head_in
@@ -63,8 +62,8 @@ class ThreeControllers(TwinFleet):
     def start(self, region: str) -> None:
         store = self.store_of(region)
         controller = self.boot(store, clock=self.clocks[region])
-        controller.ports.replica = store
-        parts = (store.follow(), follow_journal(controller), controller.peers.run(store, region))
+        controller.ports.shared_store = store
+        parts = (store.follow(), controller.standby.follow_journal(), controller.peers.run(store, region))
         assert self._task is not None
         self.running[region] = (controller, [self._task, *map(asyncio.ensure_future, parts)])
 

@@ -101,16 +101,14 @@ async def push_file(world: SimulatedWorld, text: str) -> Undo:
     problems, policy = _loaded(text)
     if policy is not None:
         await apply_policy(world.processes, policy)
-    for process in world.processes:
-        if process.controller is not None:
-            process.controller.problems = lambda: problems
 
-    def undo() -> None:
+    def show(found: tuple[Problem, ...]) -> None:
         for process in world.processes:
             if process.controller is not None:
-                process.controller.problems = lambda: ()
+                process.controller.in_force.source.problems = found
 
-    return undo
+    show(problems)
+    return lambda: show(())
 
 
 async def apply_policy(processes: Sequence[ControllerProcess], policy: Policy) -> None:
@@ -118,7 +116,7 @@ async def apply_policy(processes: Sequence[ControllerProcess], policy: Policy) -
     for process in processes:
         if process.alive and process.controller is not None and process.clock.running.is_set():
             with suppress(StoreError):
-                await process.controller.use_policy(policy)
+                await process.controller.in_force.use_policy(policy)
 
 
 def _loaded(text: str) -> tuple[tuple[Problem, ...], Policy | None]:

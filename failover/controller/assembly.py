@@ -1,0 +1,161 @@
+"""Wires a controller. `failover run`, commands without a controller and the simulation all call `assemble`."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+
+from failover.controller.app import Controller
+from failover.controller.decisions.automation import AutomationLoop
+from failover.controller.decisions.check_commands import CheckCommands
+from failover.controller.decisions.detaching import Detaching, MakeStore
+from failover.controller.decisions.hold_commands import HoldCommands
+from failover.controller.decisions.operator_commands import Commands
+from failover.controller.decisions.policy_commands import PolicyCommands
+from failover.controller.decisions.remote_commands import RemoteCommands
+from failover.controller.decisions.verbs import verb
+from failover.controller.election import Election
+from failover.controller.fence_sweep import FenceSweep
+from failover.controller.journal_reader import JournalReader
+from failover.controller.notifications.dispatcher import Dispatcher
+from failover.controller.own_vantage import OwnVantage
+from failover.controller.pace import Pace
+from failover.controller.peers import Peers
+from failover.controller.persistence import StatePersistence
+from failover.controller.policy_in_force import OpenTargets, PolicyInForce
+from failover.controller.policy_watcher import PolicySource
+from failover.controller.ports import Ports
+from failover.controller.renderings import open_incident
+from failover.controller.runs.runner import Runner
+from failover.controller.schedule.calendar import Calendar
+from failover.controller.standby import Standby
+from failover.controller.state.context import Context
+from failover.controller.state.leadership import Leadership
+from failover.controller.state.observation_queue import Inbox
+from failover.controller.state.observed import ObservedFleet
+from failover.controller.status.condition_watch import ConditionWatch
+from failover.controller.watches.blind_causes import Cause
+from failover.health import initial_state
+from failover.model import api
+from failover.model.ids import ZoneName
+from failover.model.observation import Observation
+from failover.model.policy import Policy
+from failover.model.records import ServerAnswer
+from failover.model.verdict import Judgement, WarmUp
+from failover.status.document import Status
+
+
+async def _same_targets(_: Policy) -> bool:
+    return False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Host:
+    """The process around a controller. The defaults suit one without listeners, etcd or changing kubeconfigs."""
+
+    source: PolicySource
+    pace: Pace = Pace()  # noqa: RUF009 - it is frozen
+    alone: bool = False
+    """It carries out one command, while no controller runs."""
+    vantage: str = ""
+    """Which of several vantages with `controller: true` it is."""
+    place: str = ""
+    """Its name among its peers if it has no `vantage`; the same after a restart."""
+    detached: bool = False
+    """Its store was detached from etcd."""
+    make_store: MakeStore | None = None
+    open_targets: OpenTargets = _same_targets
+    listener_causes: Callable[[datetime], Iterable[Cause]] = lambda now: ()
+    on_observation: Callable[[Observation], None] = lambda observation: None
+    """Gets each observation of the controller's own vantage."""
+
+
+def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
+    """A complete controller with `policy` in force. Nothing runs yet."""
+    context, inbox, pace, alone = _new_context(ports, policy), Inbox(), host.pace, host.alone
+    reader, peers, runner = JournalReader(context), Peers(context, inbox), Runner(context)
+
+    def observed(observation: Observation, ended_mono: float) -> None:
+        peers.keep_vote(observation, ended_mono)
+        inbox.put(observation, context.now())
+        host.on_observation(observation)
+
+    def status() -> Status:
+        return controller.status()
+
+    vantage = OwnVantage(
+        ports, observed, context.report_defect, meters=pace.meters_its_loop, chosen=host.vantage
+    )
+    in_force = PolicyInForce(context, host.source, vantage, host.open_targets)
+    _connect(context, in_force, alone=alone)
+    standby, notifications = Standby(context, reader, peers), Dispatcher(context, ports.sender, pace.tick_s)
+    conditions = ConditionWatch(context, status, pace.conditions_every_s, notifications.observe)
+    persistence = StatePersistence(
+        context, status if alone else conditions.fresh_status, alone=alone, pace=pace
+    )
+    detaching = Detaching(context, inbox, peers, reader, host.make_store)
+    verbs = {
+        **HoldCommands(context).verbs,
+        **CheckCommands(context, notifications, status).verbs,
+        **PolicyCommands(context, host.source).verbs,
+        **verb(api.STORE_DETACH, detaching.detach),
+    }
+    controller: Controller = Controller(
+        context=context,
+        inbox=inbox,
+        peers=peers,
+        journal_reader=reader,
+        standby=standby,
+        election=Election(context, inbox, peers, reader, standby, in_force, persistence, notifications),
+        vantage=vantage,
+        in_force=in_force,
+        decider=AutomationLoop(context, pace.reconsider_s, pace.keeps_prepared_s),
+        runner=runner,
+        commands=Commands(context, runner, lambda: in_force.probes.definitions, verbs, alone=alone),
+        remote=RemoteCommands(context, lambda *command: controller.execute(*command)),
+        calendar=Calendar(context, lambda *command: controller.execute(*command), status),
+        detaching=detaching,
+        fence_sweep=FenceSweep(context) if host.detached else None,
+        notifications=notifications,
+        conditions=conditions,
+        persistence=persistence,
+        listener_causes=host.listener_causes,
+        name_among_peers=host.vantage or host.place,
+        pace=pace,
+        alone=alone,
+    )
+    return controller
+
+
+def _new_context(ports: Ports, policy: Policy) -> Context:
+    now = ports.clock.now()
+    warm_up = WarmUp(since=now.wall, cause="start", vantages_ready=0, quorum=policy.fleet.quorum)
+    context: Context = Context(
+        ports=ports,
+        policy=policy,
+        health=initial_state(now),
+        judgement=Judgement(verdicts=(), warm_up=warm_up),
+        observed=ObservedFleet(ports),
+        leadership=Leadership(ports, lambda: context.policy.fleet.timing),
+    )
+    return context
+
+
+def _connect(context: Context, in_force: PolicyInForce, *, alone: bool) -> None:
+    """Connect the readers of the fleet and of the policy to the context."""
+
+    def server_turned(zone: ZoneName, answer: ServerAnswer) -> None:
+        word = "serves what the primary holds" if answer.matches else answer.detail or "does not answer"
+        context.emit_event("dns.server", f"zone {zone}: {answer.server}: {word}", zone=zone)
+
+    observed, renderings = context.observed, in_force.source.renderings
+    observed.on_server, observed.on_zone = server_turned, in_force.follow_members
+    observed.owned_names = lambda: context.journal.owned
+    observed.on_lost_changes = partial(context.emit_event, "target.trouble")
+    observed.on_identity_mismatch = lambda name, why: context.emit_event(
+        "cluster.stranger", why, cluster=name
+    )
+    observed.on_defect = renderings.report = context.report_defect
+    renderings.incident = partial(open_incident, context)
+    if not alone:  # a single command has just read the files itself
+        context.releases.read_files = in_force.read_source
