@@ -3,7 +3,6 @@
 import json
 import sys
 import time
-from collections.abc import Sequence
 from typing import Any
 
 from failover.cli import exit_codes, render
@@ -21,6 +20,8 @@ from failover.store.reader import open_reader
 
 NOTHING_CHANGED = "nothing was changed"
 GRANT_READ_WITHIN_S = 5
+ALWAYS_SENT = vars(api.Planning(domain="", overrides=(), applications=(), moves=0, replace=()))
+"""A request for a plan has these fields also where they are empty. Runs and shown plans each add some."""
 
 
 def confirmed_name(plan: Row) -> str:
@@ -67,28 +68,18 @@ def confirm(
 
 def move(
     place: Place,
+    request: api.Planning,
     *,
-    kind: str,
-    domain: str,
-    reason: str,
-    overrides: list[str],
-    applications: list[str],
     yes: bool,
-    dry_run: bool,
-    wait: bool,
-    output: render.Format,
-    moves: int = 0,
-    previous: bool = False,
-    replace: Sequence[str] = (),
+    dry_run: bool = False,
+    wait: bool = True,
+    output: render.Format = render.Format.TABLE,
     if_declined: str = NOTHING_CHANGED,
     grant_by: str = "",
-    strict: bool = False,
-    cluster: str = "",
 ) -> int:
     """Plan, show, confirm and start one person's command; follow it to its end. Returns the exit code.
 
-    `grant_by`: the kubeconfig by which a deploy's missing rights are granted first; "" for none. `strict`: a cluster that does not
-    answer fails the command. `cluster`: the one that a prune empties of the applications.
+    `grant_by`: the kubeconfig by which a deploy's missing rights are granted first; "" for none.
     """
     if (
         grant_by
@@ -97,28 +88,14 @@ def move(
     ):
         sentence = "--grant needs the policy folder, on the machine where the clusters have joined. From here: `failover rbac --cluster NAME`, applied with your own kubectl"
         raise Stop(exit_codes.USAGE, sentence)
-    request = api.Planning(
-        cluster=cluster,
-        kind=kind,
-        domain=domain,
-        reason=reason,
-        overrides=overrides,
-        applications=applications,
-        moves=moves,
-        previous=previous,
-        replace=list(replace),
-        strict=strict,
-    )
-    if (
-        kind in ("deploy", "prune")
-        and (found := secrets_for(place, applications, compare=not previous))
-        and kind == "deploy"
-    ):
-        request = api.Planning(**vars(request), secrets=found)
+    fields = ALWAYS_SENT | vars(api.Planning(cluster="", previous=False, strict=False)) | vars(request)
+    if request.kind in ("deploy", "prune"):
+        found = secrets_for(place, request.applications, compare=not request.previous)
+        fields |= {"secrets": found} if found and request.kind == "deploy" else {}
     try:
         return _carry_out(
             place,
-            request,
+            api.Planning(**fields),
             yes=yes,
             dry_run=dry_run,
             wait=wait,
@@ -189,32 +166,12 @@ def _with_new_rights(place: Place, request: api.Planning) -> Row:
     return answer
 
 
-def plan_only(
-    place: Place,
-    *,
-    kind: str,
-    domain: str,
-    overrides: list[str],
-    applications: list[str],
-    assume_down: list[str],
-    moves: int = 0,
-    replace: Sequence[str] = (),
-    inspecting: bool = False,
-) -> dict[str, Any]:
-    """A plan that is only shown: it takes no lease and overrules no controller. `inspecting`: runs under way do not refuse it."""
-    request = api.Planning(
-        kind=kind,
-        domain=domain,
-        overrides=overrides,
-        applications=applications,
-        assume_down=assume_down,
-        moves=moves,
-        replace=list(replace),
-        looks=inspecting,
-    )
-    if inspecting and (found := secrets_for(place, applications, compare=True, only_warn=True)):
-        request = api.Planning(**vars(request), secrets=found)
-    return command(place, api.PLAN, request, read_only=True)
+def plan_only(place: Place, request: api.Planning) -> dict[str, Any]:
+    """A plan that is only shown: it takes no lease and overrules no controller."""
+    fields = ALWAYS_SENT | vars(api.Planning(assume_down=(), looks=False)) | vars(request)
+    if request.looks and (found := secrets_for(place, request.applications, compare=True, only_warn=True)):
+        fields["secrets"] = found
+    return command(place, api.PLAN, api.Planning(**fields), read_only=True)
 
 
 def plan_of_run(place: Place, name: str) -> dict[str, Any]:
@@ -246,7 +203,9 @@ def finish(
     run, planned = answer.get("run"), answer.get("expected_outcome")
     if not run:
         if answer.get("owes_more"):
-            render.print_message("no cluster changes now; your order is saved")
+            render.print_message(
+                "no cluster changes now; this is saved, and applied to an unreachable cluster when it returns"
+            )
         elif planned is None or not planned["missing"]:
             render.print_message("nothing to do")
         return tell_outcome(planned) if planned is not None else exit_codes.DONE

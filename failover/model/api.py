@@ -48,7 +48,10 @@ class WithSecrets(Said):
 
 
 class Planning(WithSecrets):
-    """`kind`: of the run. `looks`: runs under way do not refuse the plan. `cluster`: the one that a prune empties."""
+    """`kind`: of the run. `looks`: runs under way do not refuse the plan. `cluster`: the one that a prune empties.
+
+    `strict`: a cluster that does not answer fails the command.
+    """
 
     kind: str = "evacuation"
     domain: str = ""

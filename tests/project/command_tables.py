@@ -66,7 +66,8 @@ def _key(option: Any) -> tuple[str, str]:
 
 
 def _argument(argument: Any) -> str:
-    return str(argument.metavar or argument.name.upper())
+    name = str(argument.metavar or argument.name.upper())
+    return (name if argument.required else f"[{name}]") + ("..." if argument.nargs == -1 else "")
 
 
 def _table(options: Any) -> str:

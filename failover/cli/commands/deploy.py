@@ -8,25 +8,23 @@ from failover.cli import render
 from failover.cli.app import (
     LOOK,
     MOVE,
-    DryRun,
     Kubeconfig,
     Output,
     Overrides,
     Policies,
     Reason,
     State,
-    TakeOver,
-    Wait,
     WithData,
-    Yes,
     app,
 )
+from failover.cli.commands.move_factory import Move, run_command
 from failover.cli.directories import Place, own_kubeconfig, place_of
 from failover.cli.exit_codes import CHANGES_PENDING, REFUSED, USAGE, Stop
+from failover.model import api
 
 Names = Annotated[
     list[str] | None,
-    typer.Argument(metavar="[APPLICATION]...", help="All that have manifests by default."),
+    typer.Argument(metavar="APPLICATION", help="All that have manifests by default."),
 ]
 Adopt = Annotated[
     bool,
@@ -46,7 +44,9 @@ Strict = Annotated[
 
 
 @app.command(rich_help_panel=MOVE)
+@run_command
 def deploy(
+    move: Move,
     application: Names = None,
     reason: Reason = "",
     adopt: Adopt = False,
@@ -69,74 +69,43 @@ def deploy(
     kubeconfig: Kubeconfig = "",
     override: Overrides = None,
     strict: Strict = False,
-    yes: Yes = False,
-    dry_run: DryRun = False,
-    wait: Wait = True,
-    state: State = None,
-    policies: Policies = None,
-    take_over: TakeOver = False,
-    output: Output = render.Format.TABLE,
-) -> None:
+) -> int:
     """Create and update an application's objects in all its clusters, and divide its replicas among them."""
-    from failover.cli.run_plan import move
-
     if kubeconfig and not grant:
         raise Stop(USAGE, "--kubeconfig is for --grant: a deploy itself uses failover's own credentials")
-    code = move(
-        place_of(state, policies, take_over),
+    request = api.Planning(
         kind="deploy",
-        domain="",
         reason=reason,
         overrides=[*_overrides(override, adopt=adopt), *(["soak"] if all_at_once else [])],
-        applications=list(application or ()),
-        yes=yes,
-        dry_run=dry_run,
-        wait=wait,
-        output=output,
+        applications=application or (),
         strict=strict,
         previous=previous,
         replace=replace or (),
-        grant_by=own_kubeconfig(kubeconfig) if grant else "",
     )
-    raise Stop(code)
+    return move(request, grant_by=own_kubeconfig(kubeconfig) if grant else "")
 
 
 @app.command(rich_help_panel=MOVE)
+@run_command
 def sync(
+    move: Move,
     application: Annotated[
-        list[str] | None, typer.Argument(metavar="[APPLICATION]...", help="All by default.")
+        list[str] | None, typer.Argument(metavar="APPLICATION", help="All by default.")
     ] = None,
     reason: Reason = "",
     override: Overrides = None,
-    yes: Yes = False,
-    dry_run: DryRun = False,
-    wait: Wait = True,
-    state: State = None,
-    policies: Policies = None,
-    take_over: TakeOver = False,
-    output: Output = render.Format.TABLE,
-) -> None:
+) -> int:
     """End the differences from the intended state: names, versions and replicas. With --dry-run, exit with 2 if there are any."""
-    from failover.cli.run_plan import move
-
-    code = move(
-        place_of(state, policies, take_over),
-        kind="sync",
-        domain="",
-        reason=reason,
-        overrides=override or [],
-        applications=list(application or ()),
-        yes=yes,
-        dry_run=dry_run,
-        wait=wait,
-        output=output,
+    return move(
+        api.Planning(kind="sync", reason=reason, overrides=override or (), applications=application or ())
     )
-    raise Stop(code)
 
 
 @app.command(rich_help_panel=MOVE)
+@run_command
 def delete(
-    application: Annotated[list[str], typer.Argument(metavar="APPLICATION...")],
+    move: Move,
+    application: Annotated[list[str], typer.Argument(metavar="APPLICATION")],
     reason: Reason = "",
     orphan: Annotated[
         bool, typer.Option("--orphan", help="Leave the objects as they are; failover lets go of them.")
@@ -144,35 +113,23 @@ def delete(
     with_data: WithData = False,
     override: Overrides = None,
     strict: Strict = False,
-    yes: Yes = False,
-    dry_run: DryRun = False,
-    wait: Wait = True,
-    state: State = None,
-    policies: Policies = None,
-    take_over: TakeOver = False,
-    output: Output = render.Format.TABLE,
-) -> None:
+) -> int:
     """Delete the objects of an application in all its clusters. A cluster that cannot be asked loses them once it is back."""
-    from failover.cli.run_plan import move
-
-    code = move(
-        place_of(state, policies, take_over),
-        kind="handover" if orphan else "deletion",
-        domain="",
-        reason=reason,
-        overrides=[*(override or ()), *(["data"] if with_data else [])],
-        applications=application,
-        yes=yes,
-        dry_run=dry_run,
-        wait=wait,
-        output=output,
-        strict=strict,
+    return move(
+        api.Planning(
+            kind="handover" if orphan else "deletion",
+            reason=reason,
+            overrides=[*(override or ()), *(["data"] if with_data else [])],
+            applications=application,
+            strict=strict,
+        )
     )
-    raise Stop(code)
 
 
 @app.command(rich_help_panel=MOVE)
+@run_command
 def prune(
+    move: Move,
     application: Names = None,
     cluster: Annotated[
         str,
@@ -186,32 +143,18 @@ def prune(
     with_data: WithData = False,
     override: Overrides = None,
     strict: Strict = False,
-    yes: Yes = False,
-    dry_run: DryRun = False,
-    wait: Wait = True,
-    state: State = None,
-    policies: Policies = None,
-    take_over: TakeOver = False,
-    output: Output = render.Format.TABLE,
-) -> None:
+) -> int:
     """Delete what `failover get` calls extra: objects that failover created and that no manifest names any more."""
-    from failover.cli.run_plan import move
-
-    code = move(
-        place_of(state, policies, take_over),
-        kind="prune",
-        domain="",
-        cluster=cluster,
-        reason=reason,
-        overrides=[*(override or ()), *(["data"] if with_data else [])],
-        applications=list(application or ()),
-        yes=yes,
-        dry_run=dry_run,
-        wait=wait,
-        output=output,
-        strict=strict,
+    return move(
+        api.Planning(
+            kind="prune",
+            cluster=cluster,
+            reason=reason,
+            overrides=[*(override or ()), *(["data"] if with_data else [])],
+            applications=application or (),
+            strict=strict,
+        )
     )
-    raise Stop(code)
 
 
 @app.command(rich_help_panel=LOOK)
@@ -269,16 +212,10 @@ def _planned(
     """Plan a deploy without starting it."""
     from failover.cli.run_plan import plan_only
 
-    return plan_only(
-        place,
-        kind="deploy",
-        domain="",
-        overrides=overrides,
-        applications=list(applications or ()),
-        assume_down=[],
-        inspecting=True,
-        replace=replace or (),
+    request = api.Planning(
+        kind="deploy", overrides=overrides, applications=applications or (), replace=replace or (), looks=True
     )
+    return plan_only(place, request)
 
 
 def _overrides(named: list[str] | None, *, adopt: bool) -> list[str]:

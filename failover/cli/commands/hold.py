@@ -71,7 +71,7 @@ app.command(
 
 @app.command(rich_help_panel=RULE)
 def ack(
-    name: Annotated[str, typer.Argument(metavar="[DOMAIN]")] = "",
+    name: Annotated[str, typer.Argument(metavar="DOMAIN")] = "",
     identity: Annotated[
         bool,
         typer.Option("--identity", help="Accept the cluster that answers now: it was rebuilt."),

@@ -19,7 +19,7 @@ def _option(name: str, metavar: str, about: str) -> Any:
 Contexts = Annotated[
     list[str] | None,
     typer.Argument(
-        metavar="[CONTEXT...]",
+        metavar="CONTEXT",
         help="Contexts of your kubeconfig; by default those of the last installation.",
         show_default=False,
     ),
@@ -120,7 +120,7 @@ def uninstall(
 
 
 @app.command(rich_help_panel=LOOK)
-def runbook(name: Annotated[str, typer.Argument(metavar="[NAME]", show_default=False)] = "") -> None:
+def runbook(name: Annotated[str, typer.Argument(metavar="NAME", show_default=False)] = "") -> None:
     """Print a runbook; without a name, their list."""
     from failover.cli.suggestions import no_such
     from failover.shipped import RUNBOOKS, find_runbook

@@ -55,7 +55,7 @@ def explain(
 @app.command(rich_help_panel=LOOK)
 def survivability(
     domain: Annotated[
-        list[str] | None, typer.Argument(metavar="[DOMAIN]...", help="Only these domains; all by default.")
+        list[str] | None, typer.Argument(metavar="DOMAIN", help="Only these domains; all by default.")
     ] = None,
     pairs: Annotated[
         bool, typer.Option("--pairs", help="Also check the loss of two domains at once.")

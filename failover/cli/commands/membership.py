@@ -19,7 +19,7 @@ Namespaces = Annotated[
 @app.command(rich_help_panel=SETUP)
 def init(
     context: Annotated[
-        list[str], typer.Argument(metavar="CONTEXT...", help="Contexts of your kubeconfig, in any cloud.")
+        list[str], typer.Argument(metavar="CONTEXT", help="Contexts of your kubeconfig, in any cloud.")
     ],
     example: Annotated[
         str,
@@ -43,7 +43,7 @@ def init(
 @app.command(rich_help_panel=SETUP)
 def join(
     context: Annotated[
-        list[str], typer.Argument(metavar="CONTEXT...", help="Contexts of your kubeconfig, in any cloud.")
+        list[str], typer.Argument(metavar="CONTEXT", help="Contexts of your kubeconfig, in any cloud.")
     ],
     endpoint: Annotated[
         str,

@@ -10,7 +10,6 @@ from failover.cli import exit_codes, render
 from failover.cli.app import (
     MOVE,
     Applications,
-    DryRun,
     Output,
     Overrides,
     Policies,
@@ -21,7 +20,7 @@ from failover.cli.app import (
     Yes,
     app,
 )
-from failover.cli.commands.move_factory import mover
+from failover.cli.commands.move_factory import Move, mover, run_command
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -45,7 +44,7 @@ def plan(
     domain: Annotated[
         str,
         typer.Argument(
-            metavar="[DOMAIN]", help="A provider, region, datacenter or cluster; region/NAME where ambiguous."
+            metavar="DOMAIN", help="A provider, region, datacenter or cluster; region/NAME where ambiguous."
         ),
     ] = "",
     of_run: Annotated[
@@ -89,8 +88,7 @@ def plan(
     if of_run:
         answer = plan_of_run(place, of_run)
     else:
-        answer = plan_only(
-            place,
+        request = api.Planning(
             kind="rebalance" if rebalance else one_of("--kind", kind, KINDS),
             domain=domain,
             overrides=override or [],
@@ -98,6 +96,7 @@ def plan(
             assume_down=[text.strip() for text in assume_down.split(",") if text.strip()],
             moves=moves,
         )
+        answer = plan_only(place, request)
     show_plan(answer, output)
     if out is not None:
         write_plan(answer, out)
@@ -147,36 +146,24 @@ app.command(
 
 
 @app.command(rich_help_panel=MOVE)
+@run_command
 def rebalance(
+    move: Move,
     reason: Reason = "",
     moves: Moves = 0,
     override: Overrides = None,
     application: Applications = None,
-    yes: Yes = False,
-    dry_run: DryRun = False,
-    wait: Wait = True,
-    state: State = None,
-    policies: Policies = None,
-    take_over: TakeOver = False,
-    output: Output = render.Format.TABLE,
-) -> None:
+) -> int:
     """Move running replicas to where the placement rules want them now."""
-    from failover.cli.run_plan import move
-
-    code = move(
-        place_of(state, policies, take_over),
-        kind="rebalance",
-        domain="",
-        reason=reason,
-        overrides=override or [],
-        applications=application or [],
-        yes=yes,
-        dry_run=dry_run,
-        wait=wait,
-        output=output,
-        moves=moves,
+    return move(
+        api.Planning(
+            kind="rebalance",
+            reason=reason,
+            overrides=override or (),
+            applications=application or (),
+            moves=moves,
+        )
     )
-    raise Stop(code)
 
 
 @app.command(rich_help_panel=MOVE)

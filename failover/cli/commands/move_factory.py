@@ -1,6 +1,8 @@
-"""Makes the commands that start a run about one domain or zone: `evacuate`, `drain`, `failback`, `dns repair`, `dns adopt`."""
+"""Makes the commands that plan and start a run, and gives them the options that they share."""
 
 from collections.abc import Callable
+from functools import partial, update_wrapper
+from inspect import Signature, signature
 from typing import Any
 
 from failover.cli import render
@@ -19,16 +21,16 @@ from failover.cli.app import (
 )
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
+from failover.model import api
+
+Move = Callable[..., int]
+"""`run_plan.move` with the place and the shared options filled in."""
 
 
-def mover(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
-    """The command for one kind of run. `target`: the typer argument that names the domain or zone."""
+def run_command(command: Callable[..., int]) -> Callable[..., None]:
+    """Adds the shared options after the command's own. The command takes a `Move` first, and returns the exit code."""
 
     def start(
-        domain: str,
-        reason: Reason = "",
-        override: Overrides = None,
-        application: Applications = None,
         yes: Yes = False,
         dry_run: DryRun = False,
         wait: Wait = True,
@@ -36,22 +38,38 @@ def mover(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
         policies: Policies = None,
         take_over: TakeOver = False,
         output: Output = render.Format.TABLE,
+        **own: Any,
     ) -> None:
         from failover.cli.run_plan import move
 
-        code = move(
-            place_of(state, policies, take_over),
-            kind=kind,
-            domain=domain,
-            reason=reason,
-            overrides=override or [],
-            applications=application or [],
-            yes=yes,
-            dry_run=dry_run,
-            wait=wait,
-            output=output,
+        place = place_of(state, policies, take_over)
+        raise Stop(command(partial(move, place, yes=yes, dry_run=dry_run, wait=wait, output=output), **own))
+
+    _, *options = signature(command).parameters.values()
+    *shared, _ = signature(start).parameters.values()
+    vars(start)["__signature__"] = Signature([*options, *shared])  # typer reads the options from it
+    return update_wrapper(start, command)
+
+
+def mover(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
+    """The command for one kind of run. `target`: the typer argument that names the domain or zone."""
+
+    def start(
+        move: Move,
+        domain: str,
+        reason: Reason = "",
+        override: Overrides = None,
+        application: Applications = None,
+    ) -> int:
+        return move(
+            api.Planning(
+                kind=kind,
+                domain=domain,
+                reason=reason,
+                overrides=override or (),
+                applications=application or (),
+            )
         )
-        raise Stop(code)
 
     start.__annotations__["domain"] = target
-    return start
+    return run_command(start)

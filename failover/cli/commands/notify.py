@@ -14,7 +14,7 @@ from failover.cli.exit_codes import Stop
 @notify_app.command("test")
 def notify_test(
     name: Annotated[
-        str, typer.Argument(metavar="[NAME]", help="One notifier; all by default.", show_default=False)
+        str, typer.Argument(metavar="NAME", help="One notifier; all by default.", show_default=False)
     ] = "",
     hold: Annotated[
         int,

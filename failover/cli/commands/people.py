@@ -15,7 +15,7 @@ from failover.model.user import Role
 Folder = Annotated[
     Path | None,
     typer.Argument(
-        metavar="[DIRECTORY]", help="Policy directory [$FAILOVER_POLICIES, ./policies].", show_default=False
+        metavar="DIRECTORY", help="Policy directory [$FAILOVER_POLICIES, ./policies].", show_default=False
     ),
 ]
 OnlyCheck = Annotated[
@@ -130,7 +130,7 @@ def policy_rollback(
     revision: Annotated[
         int,
         typer.Argument(
-            metavar="[REVISION]", min=0, help="The one before the last by default.", show_default=False
+            metavar="REVISION", min=0, help="The one before the last by default.", show_default=False
         ),
     ] = 0,
     reason: Reason = "",

@@ -20,9 +20,10 @@ from failover.cli.app import (
 from failover.cli.commands.move_factory import mover
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
+from failover.model import api
 
 ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="As the policy names it.")]
-Zones = Annotated[list[str] | None, typer.Argument(metavar="[ZONE]...", help="All where none is named.")]
+Zones = Annotated[list[str] | None, typer.Argument(metavar="ZONE", help="All where none is named.")]
 
 
 @dns_app.command("status")
@@ -80,7 +81,7 @@ def dns_selftest(
 
 @dns_app.command("history")
 def dns_history(
-    name: Annotated[str, typer.Argument(metavar="[NAME]", help="Only this name, or this zone.")] = "",
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Only this name, or this zone.")] = "",
     state: State = None,
     policies: Policies = None,
     output: Output = render.Format.TABLE,
@@ -105,14 +106,10 @@ def dns_plan(
     from failover.cli.run_plan import plan_only
     from failover.cli.views.plan import show_plan
 
-    answer = plan_only(
-        place_of(state, policies),
-        kind="repair",
-        domain=zone,
-        overrides=list(override or ()),
-        applications=list(application or ()),
-        assume_down=[],
+    request = api.Planning(
+        kind="repair", domain=zone, overrides=override or (), applications=application or ()
     )
+    answer = plan_only(place_of(state, policies), request)
     show_plan(answer, output)
     raise Stop(exit_codes.REFUSED if answer["refusals"] else exit_codes.DONE)
 
@@ -155,13 +152,8 @@ def dns_prepare(
     )
     code = move(
         place_of(state, policies, take_over),
-        kind="adoption",
-        domain=zone,
-        reason=reason,
-        overrides=[],
-        applications=found["applications"],
+        api.Planning(kind="adoption", domain=zone, reason=reason, applications=found["applications"]),
         yes=yes,
-        dry_run=False,
         wait=wait,
         output=output,
         if_declined="the health checks were created, but no record was changed"

@@ -86,17 +86,8 @@ def unjoin(place: Place, name: str, wanted: Leaving) -> None:
 
 def _delete_all(place: Place, name: str, wanted: Leaving) -> None:
     """Delete what failover created there. Raises Stop unless that was done: the cluster stays a member then."""
-    code = move(
-        place,
-        kind="prune",
-        domain=f"cluster/{name}",
-        reason=f"{name} leaves the fleet",
-        overrides=list(wanted.overrides),
-        applications=[],
-        yes=wanted.yes,
-        dry_run=False,
-        wait=True,
-        output=render.Format.TABLE,
+    request = api.Planning(
+        kind="prune", domain=f"cluster/{name}", reason=f"{name} leaves the fleet", overrides=wanted.overrides
     )
-    if code != exit_codes.DONE:
+    if (code := move(place, request, yes=wanted.yes)) != exit_codes.DONE:
         raise Stop(code, f"{name} is still a member")
