@@ -9,9 +9,10 @@ from failover.controller.runs.apply_changes import recorded
 from failover.controller.runs.send import send
 from failover.controller.state.context import Context
 from failover.execution.guards.permits import RULES_OF_A_FENCE, grant_fence
+from failover.model.changes import Change, Intent, RaiseFence, RecordsChange
 from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId
-from failover.model.journal import Change, Intent, IntentRecorded, RaiseFence, RecordsChange
+from failover.model.journal import IntentRecorded
 from failover.model.permit import Permit
 from failover.model.policy import FenceMode
 from failover.model.records import FenceRecord, RecordChange, ZoneChange, ZoneState

@@ -27,6 +27,7 @@ from failover.kube.scheduling import NodePools
 from failover.kube.stream import NEVER
 from failover.kube.template_shapes import PodTemplate
 from failover.kube.watching import WorkloadWatches
+from failover.model.changes import ObjectChange, RaiseFence, ScaleChange
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -38,7 +39,6 @@ from failover.model.errors import (
 )
 from failover.model.ids import ApplicationName, ClusterName, Epoch
 from failover.model.inventory import ClusterInventory, RightProblem, WorkloadState
-from failover.model.journal import ObjectChange, RaiseFence, ScaleChange
 from failover.model.objects import (
     Listing,
     Manifest,

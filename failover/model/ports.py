@@ -8,9 +8,10 @@ trustworthy answer came.
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
+from failover.model.changes import ObjectChange, RaiseFence, ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
 from failover.model.inventory import ClusterInventory, RightProblem, WorkloadState
-from failover.model.journal import Entry, JournalEntry, ObjectChange, RaiseFence, ScaleChange
+from failover.model.journal import Entry, JournalEntry
 from failover.model.members import Fallback
 from failover.model.notifier import Message, Notifier
 from failover.model.objects import (

@@ -18,17 +18,10 @@ from failover.controller.clock import SystemClock
 from failover.controller.watches.drift import drifted
 from failover.controller.zone_checks import drift_since
 from failover.dnszones.clouddns.zone import CloudDNSZone
+from failover.model.changes import EffectResult
 from failover.model.errors import Unavailable, UsageError
 from failover.model.ids import ApplicationName, Domain, DomainKind, IntentId, StepId, ZoneName
-from failover.model.journal import (
-    EffectRecorded,
-    EffectResult,
-    Entry,
-    RunClosed,
-    RunOpened,
-    RunState,
-    StepDone,
-)
+from failover.model.journal import EffectRecorded, Entry, RunClosed, RunOpened, RunState, StepDone
 from failover.model.plan import Plan, RunKind
 from failover.model.records import RecordChange, RecordSet, RecordType, ServerAnswer, Verification, ZoneState
 from failover.model.steps import ChangeRecordsStep, Phase

@@ -11,9 +11,10 @@ from failover.cli import render
 from failover.cli.directories import Place
 from failover.cli.views.zones import show_history
 from failover.controller.clock import SystemClock
+from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.errors import UsageError
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId, ZoneName
-from failover.model.journal import EffectRecorded, EffectResult, Entry, Intent, IntentRecorded, RecordsChange
+from failover.model.journal import EffectRecorded, Entry, IntentRecorded
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange
 from failover.store.sqlite import SQLiteStore
 

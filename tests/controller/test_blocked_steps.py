@@ -9,8 +9,9 @@ import pytest
 from failover.controller.runs.apply_changes import halt
 from failover.execution.guards.rules import refuse
 from failover.lab.virtual import run_virtual
+from failover.model.changes import ScaleChange
 from failover.model.errors import Rejected, Throttled, Unavailable
-from failover.model.journal import IntentRecorded, RunState, ScaleChange
+from failover.model.journal import IntentRecorded, RunState
 from failover.model.observation import Outcome
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import runs

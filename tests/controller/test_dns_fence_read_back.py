@@ -7,8 +7,9 @@ import pytest
 
 from failover.controller.runs.record_steps import _became, _made_again
 from failover.lab.virtual import run_virtual
+from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId, ZoneName
-from failover.model.journal import EffectRecorded, EffectResult, Intent, RecordsChange, RunState, StepProgress
+from failover.model.journal import EffectRecorded, RunState, StepProgress
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange, ZoneState
 from failover.model.steps import ChangeRecordsStep, Phase
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs

@@ -5,7 +5,7 @@ import pytest
 from failover.controller.runs.kubernetes_events import EventWriter
 from failover.lab.twins.cluster import TwinCluster
 from failover.lab.virtual import run_virtual
-from failover.model.journal import Intent, ScaleChange
+from failover.model.changes import Intent, ScaleChange
 from failover.model.permit import Permit
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 

@@ -6,7 +6,8 @@ from itertools import pairwise
 import pytest
 
 from failover.lab.virtual import run_virtual
-from failover.model.journal import IntentRecorded, RunState, ScaleChange
+from failover.model.changes import ScaleChange
+from failover.model.journal import IntentRecorded, RunState
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import WEB, policy
 

@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 
 from failover.lab.virtual import run_virtual
+from failover.model.changes import ScaleChange
 from failover.model.errors import Throttled, Unavailable
-from failover.model.journal import IntentRecorded, RunState, ScaleChange, StepState
+from failover.model.journal import IntentRecorded, RunState, StepState
 from failover.model.policy import PlacementRule, WorkloadRef
 from failover.model.steps import WaitReadyStep
 from failover.model.verdict import VerdictKind

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from failover.controller.state.observed import HEALTH_AGAIN_S, HEALTH_EVERY_S
+from failover.controller.state.zone_health import HEALTH_AGAIN_S, HEALTH_EVERY_S
 from failover.lab.twins.zone import TwinZone
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ZoneName

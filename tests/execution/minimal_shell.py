@@ -22,21 +22,17 @@ from failover.execution.runs.step_machine import (
     back_off,
     next_actions,
 )
+from failover.model.changes import Change, EffectResult, Intent, RecordsChange, ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, Epoch, IntentId, StepId
 from failover.model.journal import (
-    Change,
     EffectRecorded,
-    EffectResult,
     Entry,
-    Intent,
     IntentRecorded,
     JournalEntry,
-    RecordsChange,
     Run,
     RunClosed,
     RunHalted,
     RunOpened,
-    ScaleChange,
     StepDone,
     StepFailed,
     fence_of,

@@ -17,13 +17,13 @@ from failover.execution.runs.displaced import (
     surplus,
 )
 from failover.execution.runs.fold import fold, open_runs
+from failover.model.changes import EffectResult
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, ClusterName, IntentId, RunId, StepId
 from failover.model.inventory import ClusterInventory, Demand, WorkloadState
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     Entry,
     Run,
     RunClosed,

@@ -12,18 +12,14 @@ from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
 from failover.execution.guards.rules import RULES, Firmness
 from failover.execution.runs.fold import fold
 from failover.execution.runs.step_gate import WAITING
+from failover.model.changes import EffectResult, Intent, ObjectChange, RaiseFence, RecordsChange
 from failover.model.deletion import Deletion
 from failover.model.ids import ApplicationName, Epoch, RunId, StepId, ZoneName
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     Entry,
-    Intent,
     IntentRecorded,
-    ObjectChange,
-    RaiseFence,
-    RecordsChange,
     Run,
     RunHalted,
     RunOpened,

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 from failover.execution.guards.owned_names import owned_by
 from failover.execution.guards.permits import grant
-from failover.model.journal import EffectRecorded, EffectResult, RecordsChange
+from failover.model.changes import EffectResult, RecordsChange
+from failover.model.journal import EffectRecorded
 from tests.execution.test_permits import changed, code, fence, records, with_fences
 from tests.execution.worlds import policy, situation
 

@@ -12,22 +12,18 @@ from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
 from failover.execution.guards.rules import RULES
 from failover.execution.runs.fold import apply
 from failover.execution.runs.step_gate import WAITING
+from failover.model.changes import EffectResult, Intent, RaiseFence, RecordsChange, ScaleChange
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, Epoch, StepId
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
-    Intent,
     IntentRecorded,
-    RaiseFence,
-    RecordsChange,
     Run,
     RunClosed,
     RunHalted,
     RunOpened,
     RunState,
-    ScaleChange,
     StepDone,
 )
 from failover.model.observation import Signal

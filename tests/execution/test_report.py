@@ -6,20 +6,18 @@ from datetime import timedelta
 
 from failover.execution.runs.invariants import violations
 from failover.execution.runs.report import report
+from failover.model.changes import EffectResult, RecordsChange, ScaleChange
 from failover.model.codec import canonical_json, from_plain
 from failover.model.ids import Epoch, IntentId, StepId
 from failover.model.journal import (
     EffectRecorded,
-    EffectResult,
     IntentRecorded,
     JournalEntry,
-    RecordsChange,
     RunClosed,
     RunHalted,
     RunOpened,
     RunResumed,
     RunState,
-    ScaleChange,
     StepDone,
     StepFailed,
 )

@@ -5,10 +5,10 @@ from datetime import timedelta
 
 from failover.execution.runs.fold import fold
 from failover.execution.runs.report import RunReport, report
+from failover.model.changes import EffectResult
 from failover.model.ids import RunId
 from failover.model.journal import (
     EffectRecorded,
-    EffectResult,
     Entry,
     IntentRecorded,
     JournalEntry,

@@ -13,10 +13,10 @@ from failover.execution.runs.resolver_checks import (
     due_questions,
     old_answers_until,
 )
+from failover.model.changes import EffectResult
 from failover.model.ids import RunId, ZoneName
 from failover.model.journal import (
     EffectRecorded,
-    EffectResult,
     IntentRecorded,
     ResolversAsked,
     Run,

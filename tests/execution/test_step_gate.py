@@ -19,11 +19,11 @@ from failover.execution.runs.step_gate import (
     wait_began,
 )
 from failover.execution.runs.step_machine import Agenda, FailStep, missing, next_actions
+from failover.model.changes import EffectResult
 from failover.model.ids import IntentId, StepId
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     Entry,
     IntentRecorded,
     Run,

@@ -17,11 +17,11 @@ from failover.execution.runs.step_machine import (
     back_off,
     next_actions,
 )
+from failover.model.changes import EffectResult
 from failover.model.ids import RunId
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     Entry,
     IntentRecorded,
     Run,

@@ -7,11 +7,11 @@ from failover.execution.runs.reservations import busy_applications
 from failover.execution.runs.step_gate import BlockedStep, May, may_go, starts_again
 from failover.execution.runs.step_machine import Close, next_actions
 from failover.execution.runs.stopped_writers import with_restarts
+from failover.model.changes import EffectResult
 from failover.model.ids import ClusterName, RunId
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     Entry,
     IntentRecorded,
     Run,

@@ -14,9 +14,9 @@ from failover.kube.cluster import MERGE
 from failover.kube.fence import OBJECTS_FENCE
 from failover.kube.rbac import manifest
 from failover.lab.twins.objects import TwinObjects, address_of
+from failover.model.changes import ObjectChange, RaiseFence
 from failover.model.errors import FencedOff, TargetError
 from failover.model.ids import ApplicationName, ClusterName, Epoch
-from failover.model.journal import ObjectChange, RaiseFence
 from failover.model.objects import Manifest, Manifests, ObjectRef, ObjectState, WantedObject
 from failover.model.ports import Cluster
 from tests.kube.places import TwinPlace, open_with, permit, the_lab, the_simulated_one, the_twin

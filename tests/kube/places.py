@@ -23,9 +23,9 @@ from failover.lab.simulation.controller_processes import ControllerProcess, Proc
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
+from failover.model.changes import ScaleChange
 from failover.model.ids import ClusterName, Epoch, IntentId
 from failover.model.inventory import Autoscaler
-from failover.model.journal import ScaleChange
 from failover.model.permit import Permit
 from failover.model.policy import ClusterAccess, WorkloadRef
 from failover.model.ports import Cluster

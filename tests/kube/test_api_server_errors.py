@@ -17,6 +17,7 @@ from failover.kube import reader
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection import transport
 from failover.kube.connection.responses import Forbidden
+from failover.model.changes import RaiseFence, ScaleChange
 from failover.model.errors import (
     Conflict,
     LocalFault,
@@ -28,7 +29,6 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.ids import Epoch
-from failover.model.journal import RaiseFence, ScaleChange
 from failover.model.resources import Resources, places_on
 from failover.model.steps import ScaleField
 from tests.kube.places import WEB, permit

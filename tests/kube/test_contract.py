@@ -12,10 +12,10 @@ import yaml
 
 from failover.kube.cluster import MERGE
 from failover.kube.rbac import manifest
+from failover.model.changes import RaiseFence
 from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rejected
 from failover.model.ids import Epoch
 from failover.model.inventory import WaitCause, WaitingReplicas, WorkloadState
-from failover.model.journal import RaiseFence
 from failover.model.resources import places_on
 from failover.model.steps import ScaleField
 from tests.kube.places import GHOST, WEB, Place, change, fence_read, permit, ready, the_real_one

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from failover.kube.cluster import JSON_PATCH, MERGE, KubeCluster
+from failover.model.changes import ObjectChange, ScaleChange
 from failover.model.errors import Conflict, FencedOff, Rejected
 from failover.model.inventory import WorkloadState
-from failover.model.journal import ObjectChange, ScaleChange
 from failover.model.objects import FieldConflict, ObjectAction, ObjectState, OwnedObject
 from failover.model.steps import ScaleField
 from tests.kube.object_places import (

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from failover.model.changes import EffectResult
 from failover.model.ids import (
     ApplicationName,
     ClusterName,
@@ -26,7 +27,7 @@ from failover.model.inventory import (
     WorkloadState,
     places_on,
 )
-from failover.model.journal import EffectResult, RunState
+from failover.model.journal import RunState
 from failover.model.observation import Outcome, Signal
 from failover.model.permit import Permit
 from failover.model.policy import Timing, VantageEntry

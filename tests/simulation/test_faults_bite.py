@@ -10,9 +10,9 @@ from failover.lab.simulation.player import ScheduledFault, play
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.cluster import TwinCluster
+from failover.model.changes import RaiseFence, ScaleChange
 from failover.model.errors import LocalFault, OutcomeUnknown, Unavailable
 from failover.model.ids import Epoch, IntentId
-from failover.model.journal import RaiseFence, ScaleChange
 from failover.model.observation import Outcome, Signal
 from failover.model.permit import Permit
 from failover.model.resources import places_on

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
+from typing import assert_never
 
 from failover.controller.runs.send import Effect, send
 from failover.controller.state.change_rate import RateReservation
@@ -15,16 +16,20 @@ from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.step_gate import may_begin
 from failover.execution.runs.step_machine import back_off
-from failover.model.ids import IntentId, StepId
-from failover.model.journal import (
+from failover.model.changes import (
     Change,
-    EffectRecorded,
     EffectResult,
-    Entry,
     Intent,
-    IntentRecorded,
     ObjectChange,
     RaiseFence,
+    RecordsChange,
+    ScaleChange,
+)
+from failover.model.ids import IntentId, StepId
+from failover.model.journal import (
+    EffectRecorded,
+    Entry,
+    IntentRecorded,
     Run,
     RunHalted,
     RunState,
@@ -234,17 +239,20 @@ def recorded(context: Context, intent: Intent, effect: Effect) -> EffectRecorded
 
 
 def _before(intent: Intent) -> str:
-    change = intent.change
-    if change.kind == "scale":
-        return f"replicas={change.before}"  # type: ignore[union-attr]
-    if isinstance(change, ObjectChange):
-        return "present" if change.uid else "absent"
-    if change.kind == "records":
-        return "; ".join(
-            f"{item.after.name} {','.join(item.before.values) if item.before else 'absent'}"
-            for item in change.change.changes  # type: ignore[union-attr]
-        )
-    return ""
+    match change := intent.change:
+        case ScaleChange():
+            return f"replicas={change.before}"
+        case ObjectChange():
+            return "present" if change.uid else "absent"
+        case RecordsChange():
+            return "; ".join(
+                f"{item.after.name} {','.join(item.before.values) if item.before else 'absent'}"
+                for item in change.change.changes
+            )
+        case RaiseFence():
+            return ""
+        case _:
+            assert_never(change)
 
 
 async def halt(context: Context, run: Run, refusal: Refusal) -> None:

@@ -5,9 +5,9 @@ from collections import deque
 from functools import partial
 
 from failover.controller.state.context import Context
+from failover.model.changes import Intent, ScaleChange
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
-from failover.model.journal import Intent, ScaleChange
 from failover.model.permit import Permit
 from failover.supervision import start_task
 

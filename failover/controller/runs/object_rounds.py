@@ -10,9 +10,10 @@ from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import lacking_secret
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
+from failover.model.changes import Intent, ObjectChange
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName, StepId
-from failover.model.journal import Entry, Intent, ObjectChange, Run, StepFailed
+from failover.model.journal import Entry, Run, StepFailed
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep
 

@@ -8,8 +8,9 @@ from failover.controller.runs.object_rounds import ANSWER_MAX_S, ObjectRounds, W
 from failover.controller.runs.send import Effect
 from failover.controller.state.autoscalers import held_minimum
 from failover.controller.state.secret_bodies import body_of
+from failover.model.changes import Intent, ObjectChange
 from failover.model.ids import ClusterName, StepId
-from failover.model.journal import Entry, Intent, ObjectChange, Run, StepFailed
+from failover.model.journal import Entry, Run, StepFailed
 from failover.model.objects import ObjectRef, ObjectState, WantedObject
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
@@ -100,7 +101,7 @@ class ObjectSteps(ObjectRounds):
         return owned is not None and owned.uid == state.uid
 
     def _wanted(self, step: ObjectStep, body: str | None) -> WantedObject:
-        held = held_minimum(self._context, step.cluster, step.object, body)
+        held = held_minimum(self._context.added_replicas(), step.cluster, step.object, body)
         return WantedObject(
             ref=step.object, api_version=step.api_version, digest=step.digest, held_minimum=held
         )

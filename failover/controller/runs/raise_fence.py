@@ -6,8 +6,9 @@ from failover.controller.runs.apply_changes import apply_changes
 from failover.controller.runs.send import Effect
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import TARGET_ERROR
+from failover.model.changes import Intent, RaiseFence
 from failover.model.ids import ClusterName, Epoch, RunId, StepId
-from failover.model.journal import Entry, Intent, RaiseFence, Run
+from failover.model.journal import Entry, Run
 from failover.model.policy import FenceMode
 from failover.model.reasons import Refusal
 

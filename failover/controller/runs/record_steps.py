@@ -17,21 +17,11 @@ from failover.execution.guards.record_rules import needs_ready_replicas
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.step_gate import ATTEMPTS_MAX, could_go_since
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
+from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.errors import TargetError
 from failover.model.fences import fence_text
 from failover.model.ids import Epoch, IntentId, RunId, StepId
-from failover.model.journal import (
-    EffectRecorded,
-    EffectResult,
-    Entry,
-    Intent,
-    RecordsChange,
-    Run,
-    StepDone,
-    StepFailed,
-    StepProgress,
-    fence_of,
-)
+from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, StepProgress, fence_of
 from failover.model.members import Fallback
 from failover.model.owned_names import not_adopted
 from failover.model.ports import DNSZone

@@ -9,8 +9,9 @@ from failover.controller.runs.removal_checks import obstacles, row_of
 from failover.controller.runs.removal_waits import HOLD_S, Hold, Patience, hold_of
 from failover.controller.runs.send import Effect
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
+from failover.model.changes import Intent, ObjectChange
 from failover.model.ids import ClusterName, StepId
-from failover.model.journal import Entry, Intent, ObjectChange, Run, StepDone, StepFailed, StepState
+from failover.model.journal import Entry, Run, StepDone, StepFailed, StepState
 from failover.model.objects import ObjectAction, ObjectState
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep

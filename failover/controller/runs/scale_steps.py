@@ -15,10 +15,11 @@ from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import NO_READING, ReadinessReading
 from failover.execution.runs.step_gate import TARGET_ERROR, retry_order
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
+from failover.model.changes import Intent, ScaleChange
 from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
-from failover.model.journal import Entry, Intent, Run, ScaleChange, StepFailed
+from failover.model.journal import Entry, Run, StepFailed
 from failover.model.plan import releases_stuck
 from failover.model.reasons import Refusal
 from failover.model.steps import Phase, ScaleField, ScaleStep, is_shed

@@ -1,9 +1,11 @@
 """Sends one permitted change through its port, and returns what is known about its effect. Unknown stays unknown (I19)."""
 
 from dataclasses import dataclass
+from typing import assert_never
 
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
+from failover.model.changes import EffectResult, Intent, ObjectChange, RaiseFence, RecordsChange, ScaleChange
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -17,14 +19,6 @@ from failover.model.errors import (
 )
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.inventory import WorkloadState
-from failover.model.journal import (
-    EffectResult,
-    Intent,
-    ObjectChange,
-    RaiseFence,
-    RecordsChange,
-    ScaleChange,
-)
 from failover.model.objects import ObjectAction, ObjectState
 from failover.model.permit import Permit
 
@@ -46,35 +40,48 @@ class Effect:
 
 async def send(context: Context, intent: Intent, permit: Permit) -> Effect:
     """Send one change. Errors of the target are returned, never raised."""
-    change = intent.change
     try:
-        if isinstance(change, ScaleChange):
-            cluster = context.ports.clusters.get(ClusterName(change.cluster))
-            if cluster is None:
-                return _not_open(change.cluster)
-            context.changes.note(change.cluster, context.now().mono)
-            state = await cluster.scale(permit, change)
-            context.observed.note_workloads(ClusterName(change.cluster), [state])
-            return Effect(result=EffectResult.APPLIED, after=f"replicas={change.after}", state=state)
-        if isinstance(change, RaiseFence):
-            cluster = context.ports.clusters.get(ClusterName(change.cluster))
-            if cluster is None:
-                return _not_open(change.cluster)
-            await cluster.raise_fence(permit, change)
-            return Effect(result=EffectResult.APPLIED, after=f"epoch={change.epoch}")
-        if isinstance(change, ObjectChange):
-            return await _send_object(context, permit, change)
-        zone = context.ports.zones.get(ZoneName(change.change.zone))
-        if zone is None:
-            return _not_open(change.change.zone)
-        context.changes.note(change.target, context.now().mono)
-        try:
-            await zone.change(permit, change.change)
-        finally:
-            context.observed.zones_changed([ZoneName(change.change.zone)])
-        return Effect(result=EffectResult.APPLIED, after=_records_text(change))
+        match change := intent.change:
+            case ScaleChange():
+                return await _send_scale(context, permit, change)
+            case RaiseFence():
+                return await _send_fence(context, permit, change)
+            case ObjectChange():
+                return await _send_object(context, permit, change)
+            case RecordsChange():
+                return await _send_records(context, permit, change)
+            case _:
+                assert_never(change)
     except TargetError as error:
         return effect_of(error)
+
+
+async def _send_scale(context: Context, permit: Permit, change: ScaleChange) -> Effect:
+    if (cluster := context.ports.clusters.get(ClusterName(change.cluster))) is None:
+        return _not_open(change.cluster)
+    context.changes.note(change.cluster, context.now().mono)
+    state = await cluster.scale(permit, change)
+    context.observed.note_workloads(ClusterName(change.cluster), [state])
+    return Effect(result=EffectResult.APPLIED, after=f"replicas={change.after}", state=state)
+
+
+async def _send_fence(context: Context, permit: Permit, change: RaiseFence) -> Effect:
+    if (cluster := context.ports.clusters.get(ClusterName(change.cluster))) is None:
+        return _not_open(change.cluster)
+    await cluster.raise_fence(permit, change)
+    return Effect(result=EffectResult.APPLIED, after=f"epoch={change.epoch}")
+
+
+async def _send_records(context: Context, permit: Permit, change: RecordsChange) -> Effect:
+    if (zone := context.ports.zones.get(ZoneName(change.target))) is None:
+        return _not_open(change.target)
+    context.changes.note(change.target, context.now().mono)
+    try:
+        await zone.change(permit, change.change)
+    finally:
+        context.observed.zones_changed([ZoneName(change.target)])
+    after = "; ".join(f"{item.after.label} {','.join(item.after.answered)}" for item in change.change.changes)
+    return Effect(result=EffectResult.APPLIED, after=after)
 
 
 async def _send_object(context: Context, permit: Permit, change: ObjectChange) -> Effect:
@@ -123,7 +130,3 @@ def _result_of(error: TargetError) -> EffectResult:
         if isinstance(error, kind):
             return result
     return EffectResult.UNKNOWN
-
-
-def _records_text(change: RecordsChange) -> str:
-    return "; ".join(f"{item.after.label} {','.join(item.after.answered)}" for item in change.change.changes)

@@ -57,7 +57,7 @@ def describe_step(
     elif isinstance(step, ObjectStep):
         yield f"changes objects in {step.cluster}"
     elif progress.state is StepState.EFFECTED:
-        count = len(world.servers.get(step.zone, ())) if world is not None else 0
+        count = len(world.zone_health.servers.get(step.zone, ())) if world is not None else 0
         yield f"reads zone {step.zone} back from {f'{count} servers' if count else 'every server'}"
     else:
         yield f"changes zone {step.zone}"

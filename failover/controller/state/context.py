@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from failover.controller.ports import Ports
-from failover.controller.state.autoscalers import deployed_limits
+from failover.controller.state.autoscalers import Added, added_replicas, deployed_limits
 from failover.controller.state.blocked_steps import BlockedSteps
 from failover.controller.state.change_rate import ChangeRate
 from failover.controller.state.demand import DemandTracker
@@ -259,6 +259,10 @@ class Context:
     def open_runs(self) -> tuple[Run, ...]:
         return tuple([run for run in self.runs.values() if not run.state.final])
 
+    def added_replicas(self) -> Added:
+        """The steps that have added replicas for other clusters. It computes nothing until it is read."""
+        yield from added_replicas(self.history, self.open_runs())
+
     def runs_under_way(self) -> tuple[Run, ...]:
         """Unfinished runs that others wait for: all but preparations."""
         return tuple(run for run in self.open_runs() if run.plan.run_kind is not RunKind.PREPARATION)
@@ -333,7 +337,7 @@ class Context:
             away=history.moves.away,
             reserved=reservations(self.open_runs(), self.observed.asked_at),
             windows=self.windows(),
-            deployed_limits=deployed_limits(self),
+            deployed_limits=deployed_limits(self.added_replicas(), self.releases, self.ledger),
             prepared=history.prepared,
             releases=self.releases.in_force(),
             unproven=self.releases.unproven,

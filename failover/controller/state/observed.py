@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from failover.controller.ports import Ports
 from failover.controller.state.fallbacks import Fallbacks
-from failover.controller.state.quotas import quota_event
+from failover.controller.state.zone_health import ZoneHealth
 from failover.dnszones.rate_budget import urgently
 from failover.model.dns_names import absolute_name
 from failover.model.errors import LocalFault, Rejected, TargetError
@@ -22,15 +22,10 @@ from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, Proofs
-from failover.model.records import OwnedName, Quota, ServerAnswer, ZoneState
+from failover.model.records import OwnedName, ServerAnswer, ZoneState
 from failover.probes.cluster_state import nodes_result, result_of, workloads_result
 from failover.supervision import start_task
 
-SERVERS_EVERY_S = 30.0
-HEALTH_EVERY_S = 600.0
-HEALTH_AGAIN_S, ZONE_QUIET_S = 60.0, 5.0
-"""A zone that changed while it had a warning is checked again once it has been quiet for `ZONE_QUIET_S`, but at most every
-`HEALTH_AGAIN_S`: a check lists the whole zone, and runs need the provider's requests."""
 FENCE_EVERY_S = 60.0
 SILENT_AFTER_S, SILENT_FOR_S = 2.0, 30.0
 """A cluster is silent if a reading failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
@@ -101,7 +96,7 @@ class ObservedFleet:
         self.object_troubles: dict[tuple[ClusterName, ApplicationName], ObjectTrouble] = {}
         """Where the latest reading of an application's objects failed."""
         self._changed_at: dict[ZoneName, float] = {}
-        self.servers: dict[ZoneName, tuple[ServerAnswer, ...]] = {}
+        self.zone_health = ZoneHealth(ports)
         self.fallbacks = Fallbacks(ports)
         self.identities: dict[ClusterName, str] = {}
         """The identity of each cluster: the UID of its kube-system namespace when it was first read. Saved."""
@@ -117,12 +112,6 @@ class ObservedFleet:
         self._single: dict[ClusterName, tuple[ClusterInventory, frozenset[WorkloadRef]]] = {}
         """By cluster: workloads that mount a volume which only one node may write, and the inventory that told it."""
         self._gates: dict[str, asyncio.Semaphore] = {}
-        self.zone_warnings: dict[ZoneName, tuple[str, ...]] = {}
-        """The latest warnings of each zone's `check`, for providers with an API."""
-        self.zone_quotas: dict[ZoneName, tuple[Quota, ...]] = {}
-        """The latest quotas of such providers; absent if they could not be read."""
-        self._asked_servers: dict[ZoneName, float] = {}
-        self._asked_health: dict[ZoneName, float] = {}
         self._asked_fence: dict[ClusterName, float] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
@@ -282,13 +271,14 @@ class ObservedFleet:
                 )
 
     async def _watch_zone(self, policy: Policy, name: ZoneName) -> None:
-        interval = policy.fleet.timing.inventory_interval_s
+        interval, (names, _) = policy.fleet.timing.inventory_interval_s, zone_names(policy.applications, name)
         while True:
             await self.read_zone(policy, name)
-            await self._ask_servers(name)
+            for answer in await self.zone_health.ask_servers(name, self.zones.get(name)):
+                self.on_server(name, answer)
             if (state := self.zones.get(name)) is not None:
                 await self.fallbacks.watch(policy, state)
-            await self._ask_health(policy, name)
+            await self.zone_health.ask_provider(name, names, self._changed_at.get(name, NEVER))
             await self._ports.clock.sleep(interval * self._ports.random.uniform(0.9, 1.1))
 
     async def read_zone(self, policy: Policy, name: ZoneName) -> ZoneState | None:
@@ -332,64 +322,6 @@ class ObservedFleet:
         return {
             name: state for name, state in self.zones.items() if state.read_mono > changed.get(name, NEVER)
         }
-
-    async def _ask_servers(self, name: ZoneName) -> None:
-        """Ask all authoritative servers whether they serve what the primary holds: often while one is silent or differs, else
-        rarely.
-
-        Servers that were silent during a run are checked again here (I15).
-        """
-        state, zone = self.zones.get(name), self._ports.zones.get(name)
-        before = {answer.server: answer for answer in self.servers.get(name, ())}
-        # A server that only the delegation names may be unreachable for us, but not for clients.
-        calm = bool(before) and all(
-            answer.matches or (answer.delegated and not answer.answered) for answer in before.values()
-        )
-        now = self._ports.clock.now().mono
-        if zone is None or state is None or not state.record_sets:
-            return
-        if calm and now - self._asked_servers.get(name, float("-inf")) < SERVERS_EVERY_S:
-            return
-        self._asked_servers[name] = now
-        try:
-            answers = await zone.verify(state.record_sets)
-        except TargetError:
-            return  # the zone's error is shown already; the last answers stay
-        self.servers[name] = answers
-        for answer in answers:
-            was = before.get(answer.server)
-            if was is None and answer.matches:
-                continue
-            if was is None or (was.answered, was.matches) != (answer.answered, answer.matches):
-                self.on_server(name, answer)
-
-    async def _ask_health(self, policy: Policy, name: ZoneName) -> None:
-        """Ask a provider's API now and then for quotas, expiring credentials and lame servers.
-
-        Name servers with dynamic updates are checked by `validate --live` and the calendar instead: that check sends a test
-        update.
-        """
-        zone, now = self._ports.zones.get(name), self._ports.clock.now().mono
-        if zone is None or not zone.capabilities.http_api or not self._health_is_due(name, now):
-            return
-        self._asked_health[name] = now
-        problems = await zone.check(zone_names(policy.applications, name)[0])
-        self.zone_warnings[name] = tuple(item.sentence for item in problems)
-        try:
-            self.zone_quotas[name] = await zone.quotas()
-        except TargetError:
-            self.zone_quotas.pop(name, None)  # the check has reported it
-        quotas = self.zone_quotas.get(name)
-        if quotas != ():  # () means that the provider has no quotas
-            self._ports.telemetry.emit(quota_event(name, quotas, self._ports.clock.now().wall))
-
-    def _health_is_due(self, name: ZoneName, now: float) -> bool:
-        """Whether to check a zone now. It is due sooner after a change that may have ended one of its warnings."""
-        asked, changed = self._asked_health.get(name, NEVER), self._changed_at.get(name, NEVER)
-        if now - asked >= HEALTH_EVERY_S:
-            return True
-        outdated = bool(self.zone_warnings.get(name)) and changed > asked
-        return outdated and now - changed >= ZONE_QUIET_S and now - asked >= HEALTH_AGAIN_S
 
     def reads(self, cluster: ClusterName) -> bool:
         """Whether the latest reading of a cluster succeeded."""

@@ -433,9 +433,11 @@ def _zone(
             {"name": one.name, "cluster": one.cluster, "sentence": one.sentence}
             for one in observed.fallbacks.known(zone.name, state.record_sets if state else ())
         ],
-        "warnings": list(dict.fromkeys((*warnings, *ends, *observed.zone_warnings.get(zone.name, ())))),
+        "warnings": list(
+            dict.fromkeys((*warnings, *ends, *observed.zone_health.warnings.get(zone.name, ())))
+        ),
         "credentials_expire": zone.credentials_expire or None,
-        "quotas": [quota_row(item) for item in observed.zone_quotas.get(zone.name, ())],
+        "quotas": [quota_row(item) for item in observed.zone_health.quotas.get(zone.name, ())],
         "servers": [
             {
                 "server": answer.server,
@@ -445,7 +447,7 @@ def _zone(
                 "detail": answer.detail,
                 "delegated": answer.delegated,
             }
-            for answer in observed.servers.get(zone.name, ())
+            for answer in observed.zone_health.servers.get(zone.name, ())
         ],
     }
 

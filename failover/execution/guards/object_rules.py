@@ -6,9 +6,10 @@ from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.execution.guards.scale_rules import control_plane
+from failover.model.changes import ObjectChange, ScaleChange
 from failover.model.deletion import holds_data, outlasts_others
 from failover.model.ids import ClusterName
-from failover.model.journal import ObjectChange, Run, ScaleChange
+from failover.model.journal import Run
 from failover.model.objects import ObjectAction, OwnedObject, Standing
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal

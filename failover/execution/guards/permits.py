@@ -4,6 +4,7 @@ It is asked for each change of each run, after the intent is composed and before
 """
 
 from collections.abc import Iterable, Iterator
+from typing import assert_never
 
 from failover.execution.guards.admission import automation_blockers, is_automatic, overridden
 from failover.execution.guards.evidence import source_verdicts, stale_evidence, still_failing
@@ -14,17 +15,9 @@ from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.scale_rules import control_plane, scale_refusals
 from failover.execution.guards.velocity import room
 from failover.execution.runs.step_gate import WAITING, may_begin
+from failover.model.changes import Intent, ObjectChange, RaiseFence, RecordsChange, ScaleChange
 from failover.model.ids import Epoch, IntentId
-from failover.model.journal import (
-    Intent,
-    ObjectChange,
-    RaiseFence,
-    RecordsChange,
-    Run,
-    RunState,
-    ScaleChange,
-    StepState,
-)
+from failover.model.journal import Run, RunState, StepState
 from failover.model.permit import Permit
 from failover.model.reasons import Refusal
 from failover.model.records import with_owners_edits
@@ -111,16 +104,18 @@ def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Ref
         yield from returned_sources(run, situation)
     yield from _on_plan(intent, run)
     yield from _velocity(intent, situation)
-    change = intent.change
-    if isinstance(change, ScaleChange):
-        yield from scale_refusals(change, intent, run, situation)
-        yield from absence_refusal(change, run)
-    elif isinstance(change, RecordsChange):
-        yield from record_refusals(change, intent, run, situation)
-    elif isinstance(change, ObjectChange):
-        yield from object_refusals(change, run, situation)
-    else:
-        yield from control_plane(change.cluster, run, situation)
+    match change := intent.change:
+        case ScaleChange():
+            yield from scale_refusals(change, intent, run, situation)
+            yield from absence_refusal(change, run)
+        case RecordsChange():
+            yield from record_refusals(change, intent, run, situation)
+        case ObjectChange():
+            yield from object_refusals(change, run, situation)
+        case RaiseFence():
+            yield from control_plane(change.cluster, run, situation)
+        case _:
+            assert_never(change)
 
 
 def _leadership(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
@@ -200,25 +195,26 @@ def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
 
 
 def _same(change: ScaleChange | RecordsChange | ObjectChange, step: object) -> bool:
-    if isinstance(change, ObjectChange):
-        return isinstance(step, ObjectStep) and (
-            change.cluster,
-            change.object,
-            change.api_version,
-            change.digest,
-            change.uid,
-            change.action,
-        ) == (step.cluster, step.object, step.api_version, step.digest, step.uid, step.action)
-    if isinstance(change, ScaleChange):
-        return isinstance(step, ScaleStep) and (
-            change.cluster,
-            change.workload,
-            change.field,
-            change.after,
-            change.autoscaler_max,
-        ) == (step.cluster, step.workload, step.field, step.after, step.autoscaler_max)
-    if not isinstance(step, ChangeRecordsStep):
-        return False
+    match change:
+        case ObjectChange():
+            return isinstance(step, ObjectStep) and _of_object(change) == _of_object(step)
+        case ScaleChange():
+            return isinstance(step, ScaleStep) and _of_scale(change) == _of_scale(step)
+        case RecordsChange():
+            return isinstance(step, ChangeRecordsStep) and _same_records(change, step)
+        case _:
+            assert_never(change)
+
+
+def _of_object(one: ObjectChange | ObjectStep) -> tuple[object, ...]:
+    return one.cluster, one.object, one.api_version, one.digest, one.uid, one.action
+
+
+def _of_scale(one: ScaleChange | ScaleStep) -> tuple[object, ...]:
+    return one.cluster, one.workload, one.field, one.after, one.autoscaler_max
+
+
+def _same_records(change: RecordsChange, step: ChangeRecordsStep) -> bool:
     planned = {item.after.key: item for item in step.changes}
     return (
         (change.change.zone, change.change.application) == (step.zone, step.application)

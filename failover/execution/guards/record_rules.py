@@ -6,9 +6,10 @@ from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.owned_names import not_ours
 from failover.execution.guards.ready_capacity import capacity_floor_refusal, unproven_refusal
 from failover.execution.guards.rules import refuse
+from failover.model.changes import Intent, RecordsChange
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, Subject, ZoneName
-from failover.model.journal import Intent, RecordsChange, Run
+from failover.model.journal import Run
 from failover.model.owned_names import not_adopted
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, ClusterEntry, OnShortage

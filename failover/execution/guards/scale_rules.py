@@ -7,8 +7,9 @@ from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.ready_capacity import capacity_floor_refusal, unproven_refusal
 from failover.execution.guards.rules import refuse
 from failover.execution.guards.shed_rules import shed_refusals
+from failover.model.changes import Intent, ScaleChange
 from failover.model.ids import ClusterName
-from failover.model.journal import Intent, Run, ScaleChange, StepState
+from failover.model.journal import Run, StepState
 from failover.model.plan import releases_stuck
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal

@@ -9,8 +9,9 @@ from datetime import datetime
 
 from failover.execution.runs.fold import AUTOMATION, touched
 from failover.execution.runs.step_gate import starts_again
+from failover.model.changes import ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, StepId
-from failover.model.journal import Run, RunState, ScaleChange, StepState
+from failover.model.journal import Run, RunState, StepState
 from failover.model.plan import Placement, Plan, RunKind, counts_on
 from failover.model.policy import Fleet, WorkloadRef
 from failover.model.records import RecordSet

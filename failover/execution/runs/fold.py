@@ -4,15 +4,14 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta
 
+from failover.model.changes import EffectResult, ObjectChange
 from failover.model.ids import RunId, StepId
 from failover.model.journal import (
     AbortRequested,
     ClockJumped,
     EffectRecorded,
-    EffectResult,
     IntentRecorded,
     JournalEntry,
-    ObjectChange,
     PhaseTime,
     ResolversAsked,
     Run,

@@ -5,19 +5,15 @@ and tests.
 from collections.abc import Iterable, Iterator
 
 from failover.execution.runs.fold import apply
+from failover.model.changes import EffectResult, Intent, ObjectChange, RaiseFence, ScaleChange
 from failover.model.ids import IntentId
 from failover.model.journal import (
     EffectRecorded,
-    EffectResult,
-    Intent,
     IntentRecorded,
     JournalEntry,
-    ObjectChange,
-    RaiseFence,
     Run,
     RunClosed,
     RunState,
-    ScaleChange,
     StepDone,
     StepState,
 )

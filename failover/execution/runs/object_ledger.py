@@ -3,8 +3,9 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
+from failover.model.changes import EffectResult, ObjectChange
 from failover.model.ids import ClusterName
-from failover.model.journal import EffectRecorded, EffectResult, ObjectChange, Run, StepDone, StepFailed
+from failover.model.journal import EffectRecorded, Run, StepDone, StepFailed
 from failover.model.objects import ObjectAction, ObjectRef, OwnedObject, Progress
 from failover.model.steps import ObjectStep, WaitObjectStep
 

@@ -6,11 +6,11 @@ from datetime import datetime
 
 from failover.execution.runs.invariants import violations
 from failover.execution.runs.outcome import outcome_of
+from failover.model.changes import EffectResult
 from failover.model.ids import StepId
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     JournalEntry,
     ResolversAsked,
     Run,

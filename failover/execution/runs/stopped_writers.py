@@ -5,8 +5,9 @@ from dataclasses import replace
 
 from failover.execution.runs.fold import touched
 from failover.execution.runs.step_gate import RESTART, lost_clusters, starts_again
+from failover.model.changes import EffectResult
 from failover.model.ids import ApplicationName, ClusterName, StepId
-from failover.model.journal import EffectResult, Run, StepProgress, StepState
+from failover.model.journal import Run, StepProgress, StepState
 from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
 from failover.model.steps import Phase, ScaleField, ScaleStep

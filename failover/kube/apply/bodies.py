@@ -11,8 +11,8 @@ from failover.kube.apply.field_owners import entries_of, is_own, owns_replicas
 from failover.kube.apply.immutable import deletes_claims, is_part
 from failover.kube.apply.readiness import readiness_of
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
+from failover.model.changes import ObjectChange
 from failover.model.ids import Epoch
-from failover.model.journal import ObjectChange
 from failover.model.objects import CREATED_FOR, ObjectRef, ObjectState
 
 ONLY_CREATE = "1"

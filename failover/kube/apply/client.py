@@ -29,8 +29,8 @@ from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned, Invalid, MissingRight, Undecided
 from failover.kube.reader import SINGLE_GETS_MAX
 from failover.kube.rights import NO_DRY_RUN
+from failover.model.changes import ObjectChange
 from failover.model.errors import Conflict, FencedOff, NotFound, OutcomeUnknown, Rejected, Unavailable
-from failover.model.journal import ObjectChange
 from failover.model.objects import FieldConflict, ObjectRef, ObjectState, OwnedObject, WantedObject
 from failover.model.permit import Permit
 from failover.model.ports import Clock

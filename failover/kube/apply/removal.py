@@ -18,8 +18,8 @@ from failover.kube.apply.field_owners import MANAGER
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.kube.reader import SINGLE_GETS_MAX
+from failover.model.changes import ObjectChange
 from failover.model.errors import Conflict, NotFound, Unavailable
-from failover.model.journal import ObjectChange
 from failover.model.objects import CREATED_FOR, Listing, ObjectAction, ObjectRef, ObjectState, OwnedObject
 from failover.model.permit import Permit
 from failover.model.text import one_line

@@ -13,9 +13,9 @@ from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
 from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
+from failover.model.changes import ObjectChange
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, TargetError
-from failover.model.journal import ObjectChange
 from failover.model.objects import ObjectRef, ObjectState
 from failover.model.permit import Permit
 from failover.model.ports import Clock

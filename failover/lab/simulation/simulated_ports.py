@@ -10,10 +10,11 @@ from failover.lab.twins.objects import address_of
 from failover.lab.twins.store import TwinStore
 from failover.lab.twins.workloads import TwinWorkload
 from failover.lab.twins.zone import TwinNameServer, TwinZone
+from failover.model.changes import ObjectChange, RaiseFence, ScaleChange
 from failover.model.errors import LocalFault, OutcomeUnknown, TargetError, Unavailable
 from failover.model.ids import ApplicationName, Epoch
 from failover.model.inventory import ClusterInventory, WorkloadState
-from failover.model.journal import Entry, JournalEntry, ObjectChange, RaiseFence, ScaleChange
+from failover.model.journal import Entry, JournalEntry
 from failover.model.objects import Listing, ObjectRef, ObjectState, OwnedObject, WantedObject
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult
 from failover.model.permit import Permit

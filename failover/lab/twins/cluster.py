@@ -16,6 +16,7 @@ from failover.lab.twins.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.twins.objects import TwinObjects, TwinRequests
 from failover.lab.twins.waiting_replicas import waiting_replicas
 from failover.lab.twins.workloads import ClusterFaults, TwinWorkload
+from failover.model.changes import ObjectChange, RaiseFence, ScaleChange
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -34,7 +35,6 @@ from failover.model.inventory import (
     RightProblem,
     WorkloadState,
 )
-from failover.model.journal import ObjectChange, RaiseFence, ScaleChange
 from failover.model.objects import (
     Listing,
     Manifest,

@@ -12,6 +12,7 @@ from failover.controller.state.demand import DemandTracker
 from failover.controller.state.run_history import RunHistory
 from failover.execution.runs.displaced import displacements
 from failover.execution.runs.prepared import prepared_replicas, standing_preparations
+from failover.model.changes import EffectResult
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, ClusterName, Epoch, RunId
 from failover.model.inventory import (
@@ -23,7 +24,7 @@ from failover.model.inventory import (
     WaitingReplicas,
     WorkloadState,
 )
-from failover.model.journal import EffectResult, Run, RunState, StepProgress, StepState
+from failover.model.journal import Run, RunState, StepProgress, StepState
 from failover.model.objects import (
     ClusterObjects,
     ObjectState,

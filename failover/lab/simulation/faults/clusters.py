@@ -7,8 +7,9 @@ from failover.lab.simulation import trace
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.simulated_targets import SimCluster
 from failover.lab.simulation.world import SimulatedWorld
+from failover.model.changes import RecordsChange
 from failover.model.ids import ClusterName
-from failover.model.journal import IntentRecorded, RecordsChange
+from failover.model.journal import IntentRecorded
 from failover.model.observation import Outcome, Signal
 
 from .registry import combine_undos, fault, undo_by_cancelling

@@ -8,8 +8,9 @@ from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.fleet import ZONE
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.store import StoreDisk
+from failover.model.changes import RecordsChange
 from failover.model.ids import ClusterName
-from failover.model.journal import IntentRecorded, RecordsChange
+from failover.model.journal import IntentRecorded
 from failover.model.observation import Outcome
 from failover.model.records import ZoneChange
 

@@ -8,15 +8,9 @@ from typing import ClassVar
 from failover.execution.guards.admission import is_automatic
 from failover.lab.simulation import trace
 from failover.lab.simulation.world import SimulatedWorld
+from failover.model.changes import EffectResult, RecordsChange
 from failover.model.ids import ClusterName
-from failover.model.journal import (
-    EffectRecorded,
-    EffectResult,
-    IntentRecorded,
-    RecordsChange,
-    RunOpened,
-    RunWidened,
-)
+from failover.model.journal import EffectRecorded, IntentRecorded, RunOpened, RunWidened
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import Plan, RunKind
 from failover.model.steps import Step

@@ -5,13 +5,9 @@ They compare the observations that a controller received with the true outcomes.
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.world import PACE, SimulatedWorld
+from failover.model.changes import RecordsChange
 from failover.model.ids import ClusterName
-from failover.model.journal import (
-    Entry,
-    IntentRecorded,
-    PersonSaid,
-    RecordsChange,
-)
+from failover.model.journal import Entry, IntentRecorded, PersonSaid
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import RunKind
 from failover.model.records import ZoneChange

@@ -5,16 +5,15 @@ from collections import Counter
 from failover.execution.runs.hash_chain import genesis, line_of, verify
 from failover.lab.simulation import trace
 from failover.lab.simulation.world import SimulatedWorld
+from failover.model.changes import EffectResult, ScaleChange
 from failover.model.journal import (
     AbortRequested,
     EffectRecorded,
-    EffectResult,
     IntentRecorded,
     JournalEntry,
     PersonSaid,
     RunClosed,
     RunWidened,
-    ScaleChange,
     StepDone,
     StepFailed,
 )

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from failover.lab.simulation import trace
+from failover.model.changes import ScaleChange
 from failover.model.ids import VantageName
-from failover.model.journal import IntentRecorded, PersonSaid, ScaleChange
+from failover.model.journal import IntentRecorded, PersonSaid
 
 from .base import Oracle, TrackedRun, found_after_crash
 

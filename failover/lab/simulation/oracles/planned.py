@@ -6,8 +6,9 @@ from collections import defaultdict
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BOOKS, MAIN_WORKLOADS, WEB
 from failover.lab.simulation.world import SimulatedWorld
+from failover.model.changes import ScaleChange
 from failover.model.ids import ClusterName
-from failover.model.journal import IntentRecorded, RunOpened, ScaleChange
+from failover.model.journal import IntentRecorded, RunOpened
 from failover.model.plan import ApplicationPlan, RunKind, counts_on
 from failover.model.policy import WorkloadRef
 from failover.model.resources import CPU

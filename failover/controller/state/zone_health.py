@@ -1,0 +1,88 @@
+"""Asks a zone's name servers and its provider how the zone is, far less often than its records are read."""
+
+from collections.abc import Sequence
+
+from failover.controller.ports import Ports
+from failover.controller.state.quotas import quota_event
+from failover.model.errors import TargetError
+from failover.model.ids import ZoneName
+from failover.model.records import Quota, ServerAnswer, ZoneState
+
+SERVERS_EVERY_S = 30.0
+HEALTH_EVERY_S = 600.0
+HEALTH_AGAIN_S, ZONE_QUIET_S = 60.0, 5.0
+"""A zone that changed while it had a warning is checked again once it has been quiet for `ZONE_QUIET_S`, but at most every
+`HEALTH_AGAIN_S`: a check lists the whole zone, and runs need the provider's requests."""
+NEVER = float("-inf")
+
+
+class ZoneHealth:
+    """The latest answers about every zone."""
+
+    def __init__(self, ports: Ports) -> None:
+        self._ports = ports
+        self.servers: dict[ZoneName, tuple[ServerAnswer, ...]] = {}
+        self.warnings: dict[ZoneName, tuple[str, ...]] = {}
+        """The latest warnings of each zone's `check`, for providers with an API."""
+        self.quotas: dict[ZoneName, tuple[Quota, ...]] = {}
+        """The latest quotas of such providers; absent if they could not be read."""
+        self._asked_servers: dict[ZoneName, float] = {}
+        self._asked_health: dict[ZoneName, float] = {}
+
+    async def ask_servers(self, name: ZoneName, state: ZoneState | None) -> list[ServerAnswer]:
+        """Ask all authoritative servers whether they serve what the primary holds: often while one is silent or differs, else
+        rarely.
+
+        Servers that were silent during a run are checked again here (I15). Returns the answers that have turned.
+        """
+        zone = self._ports.zones.get(name)
+        before = {answer.server: answer for answer in self.servers.get(name, ())}
+        # A server that only the delegation names may be unreachable for us, but not for clients.
+        calm = bool(before) and all(
+            answer.matches or (answer.delegated and not answer.answered) for answer in before.values()
+        )
+        now = self._ports.clock.now().mono
+        if zone is None or state is None or not state.record_sets:
+            return []
+        if calm and now - self._asked_servers.get(name, NEVER) < SERVERS_EVERY_S:
+            return []
+        self._asked_servers[name] = now
+        try:
+            answers = await zone.verify(state.record_sets)
+        except TargetError:
+            return []  # the zone's error is shown already; the last answers stay
+        self.servers[name] = answers
+        return [answer for answer in answers if _has_turned(before.get(answer.server), answer)]
+
+    async def ask_provider(self, name: ZoneName, names: Sequence[tuple[str, str]], changed: float) -> None:
+        """Ask a provider's API now and then for quotas, expiring credentials and lame servers.
+
+        Name servers with dynamic updates are checked by `validate --live` and the calendar instead: that check sends a test
+        update. `changed`: when we last changed the zone (monotonic seconds).
+        """
+        zone, now = self._ports.zones.get(name), self._ports.clock.now().mono
+        if zone is None or not zone.capabilities.http_api or not self._health_is_due(name, now, changed):
+            return
+        self._asked_health[name] = now
+        problems = await zone.check(names)
+        self.warnings[name] = tuple(item.sentence for item in problems)
+        try:
+            self.quotas[name] = await zone.quotas()
+        except TargetError:
+            self.quotas.pop(name, None)  # the check has reported it
+        quotas = self.quotas.get(name)
+        if quotas != ():  # () means that the provider has no quotas
+            self._ports.telemetry.emit(quota_event(name, quotas, self._ports.clock.now().wall))
+
+    def _health_is_due(self, name: ZoneName, now: float, changed: float) -> bool:
+        """Whether to check a zone now. It is due sooner after a change that may have ended one of its warnings."""
+        asked = self._asked_health.get(name, NEVER)
+        if now - asked >= HEALTH_EVERY_S:
+            return True
+        outdated = bool(self.warnings.get(name)) and changed > asked
+        return outdated and now - changed >= ZONE_QUIET_S and now - asked >= HEALTH_AGAIN_S
+
+
+def _has_turned(was: ServerAnswer | None, answer: ServerAnswer) -> bool:
+    """A server's first answer counts only if it differs from the primary's."""
+    return (was.answered, was.matches) != (answer.answered, answer.matches) if was else not answer.matches

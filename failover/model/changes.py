@@ -1,0 +1,138 @@
+"""The kinds of change to clusters and zones, the intent that the journal holds before each, and its result."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import cached_property
+from typing import ClassVar, TypeAlias
+
+from failover.model.codec import later
+from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId
+from failover.model.objects import ObjectAction, ObjectRef
+from failover.model.policy import WorkloadRef
+from failover.model.records import ZoneChange
+from failover.model.steps import ScaleField
+
+
+class EffectResult(StrEnum):
+    """Result of one external change. `unknown` is neither success nor failure: it is read back (I19)."""
+
+    APPLIED = "applied"
+    UNCHANGED = "unchanged"
+    CONFLICT = "conflict"
+    REJECTED = "rejected"
+    FENCED = "fenced"
+    UNAVAILABLE = "unavailable"
+    THROTTLED = "throttled"
+    UNKNOWN = "unknown"
+
+    @cached_property
+    def landed(self) -> bool:
+        return self in _LANDED
+
+
+_LANDED = (EffectResult.APPLIED, EffectResult.UNCHANGED)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScaleChange:
+    """One absolute, preconditioned scale. `resource_version` is what was read just before the intent."""
+
+    kind: ClassVar[str] = "scale"
+    cluster: str
+    cluster_uid: str
+    workload: WorkloadRef
+    field: ScaleField
+    before: int
+    after: int
+    resource_version: str
+    autoscaler: str = ""
+    autoscaler_max: int | None = None
+
+    @property
+    def target(self) -> str:
+        return self.cluster
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecordsChange:
+    """One atomic zone change."""
+
+    kind: ClassVar[str] = "records"
+    change: ZoneChange
+
+    @property
+    def target(self) -> str:
+        return self.change.zone
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RaiseFence:
+    """Write our epoch into a cluster's fence ConfigMap, if it is higher."""
+
+    kind: ClassVar[str] = "raise-fence"
+    cluster: str
+    cluster_uid: str
+    epoch: Epoch
+
+    @property
+    def target(self) -> str:
+        return self.cluster
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ObjectChange:
+    """Create or change one object, or what `action` says. `digest` names the body, which no journal holds: it may be a Secret's.
+
+    `uid`, `resource_version`: of the object as read just before; both "" to create it, which fails where it exists.
+    `replicas`: the number that the apply must name, so that the server keeps it; None: it names none. `force`: take fields
+    over from other managers.
+    """
+
+    kind: ClassVar[str] = "object"
+    cluster: str
+    cluster_uid: str
+    application: ApplicationName
+    object: ObjectRef
+    api_version: str
+    digest: str
+    uid: str = ""
+    resource_version: str = ""
+    replicas: int | None = None
+    force: bool = False
+    action: ObjectAction = later(ObjectAction.APPLY)
+    created_for_it: bool = later(False)
+    """The Namespace was created for this application while rights were granted: it is ours without a row in the ledger."""
+    adopts: bool = later(False)
+    """The fields of the previous applier pass to us, so that those go which the manifest lacks."""
+    held_minimum: int = later(0)
+    """See `WantedObject`."""
+    heir: ApplicationName | None = later(None)
+    """The application that gets an object which this one lets go of."""
+
+    @property
+    def target(self) -> str:
+        return self.cluster
+
+
+Change: TypeAlias = ScaleChange | RecordsChange | RaiseFence | ObjectChange
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Intent:
+    """The durable record written before an external change (I16).
+
+    `id` is unique: `<run>/<step>/<attempt>`. `evidence`: observation ids and ages, or the person and their fresh probe.
+    `rules`: guards that allowed it; `overrides`: rules that a person named.
+    """
+
+    id: IntentId
+    run: RunId
+    step: StepId
+    attempt: int
+    epoch: Epoch
+    change: Change
+    actor: str
+    reason: str
+    evidence: tuple[str, ...]
+    rules: tuple[str, ...]
+    overrides: tuple[str, ...] = ()
