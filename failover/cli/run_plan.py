@@ -20,8 +20,13 @@ from failover.store.reader import open_reader
 
 NOTHING_CHANGED = "nothing was changed"
 GRANT_READ_WITHIN_S = 5
-ALWAYS_SENT = vars(api.Planning(domain="", overrides=(), applications=(), moves=0, replace=()))
-"""A request for a plan has these fields also where they are empty. Runs and shown plans each add some."""
+SENT_FOR_A_RUN = api.Planning(
+    domain="", overrides=(), applications=(), moves=0, replace=(), cluster="", previous=False, strict=False
+)
+SENT_FOR_A_PLAN = api.Planning(
+    domain="", overrides=(), applications=(), moves=0, replace=(), assume_down=(), looks=False
+)
+"""These fields are sent also where the command leaves them empty."""
 
 
 def confirmed_name(plan: Row) -> str:
@@ -88,58 +93,48 @@ def move(
     ):
         sentence = "--grant needs the policy folder, on the machine where the clusters have joined. From here: `failover rbac --cluster NAME`, applied with your own kubectl"
         raise Stop(exit_codes.USAGE, sentence)
-    fields = ALWAYS_SENT | vars(api.Planning(cluster="", previous=False, strict=False)) | vars(request)
+    request = api.Planning(**vars(SENT_FOR_A_RUN) | vars(request))
     if request.kind in ("deploy", "prune"):
         found = secrets_for(place, request.applications, compare=not request.previous)
-        fields |= {"secrets": found} if found and request.kind == "deploy" else {}
+        if found and request.kind == "deploy":
+            request = api.Planning(**vars(request), secrets=found)
     try:
-        return _carry_out(
-            place,
-            api.Planning(**fields),
-            yes=yes,
-            dry_run=dry_run,
-            wait=wait,
-            output=output,
-            if_declined=if_declined,
-            grant_by=grant_by,
-        )
+        # A command that waits for its person's answer holds up no other.
+        answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
+        if grant_by and answer.get("missing_rights"):
+            from failover.cli.membership.grant import make_grants, plan_grants, show_grants
+
+            grants = plan_grants(place, answer, grant_by, previous=request.previous)
+            show_grants(grants, answer["notes"], output)
+            if dry_run:
+                render.data(answer, output)
+                render.print_message(
+                    "nothing was granted; the changes of the deploy can be shown once it has these rights"
+                )
+                return exit_codes.DONE
+            confirm(place, confirmed_name(answer["plan"]), yes=yes, what="grant these rights")
+            make_grants(grants)
+            answer, if_declined = (
+                _with_new_rights(place, request),
+                "the rights stay, and nothing was deployed",
+            )
+        show_plan(answer, output)
+        if (code := _end_without_run(answer, request.kind, dry_run=dry_run)) is not None:
+            return code
+        confirm(place, request.domain or confirmed_name(answer["plan"]), yes=yes, if_declined=if_declined)
+        confirmed = api.Starting(**vars(request), hash=answer["hash"], last_run=answer.get("last_run", ""))
+        return finish(place, command(place, api.START, confirmed), wait=wait, strict=request.strict)
     finally:
         end_turn(place.state)
 
 
-def _carry_out(
-    place: Place,
-    request: api.Planning,
-    *,
-    yes: bool,
-    dry_run: bool,
-    wait: bool,
-    output: render.Format,
-    if_declined: str,
-    grant_by: str,
-) -> int:
-    # A command that waits for its person's answer holds up no other.
-    answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
-    if grant_by and answer.get("missing_rights"):
-        from failover.cli.membership.grant import make_grants, plan_grants, show_grants
-
-        grants = plan_grants(place, answer, grant_by, previous=request.previous)
-        show_grants(grants, answer["notes"], output)
-        if dry_run:
-            render.data(answer, output)
-            render.print_message(
-                "nothing was granted; the changes of the deploy can be shown once it has these rights"
-            )
-            return exit_codes.DONE
-        confirm(place, confirmed_name(answer["plan"]), yes=yes, what="grant these rights")
-        make_grants(grants)
-        answer, if_declined = _with_new_rights(place, request), "the rights stay, and nothing was deployed"
-    show_plan(answer, output)
+def _end_without_run(answer: Row, kind: str, *, dry_run: bool) -> int | None:
+    """Tells the outcome of a plan that is refused, empty or only shown, and returns the exit code. None if it is to start."""
     if answer["refusals"]:
         if answer.get("missing_rights") and "expected_outcome" in answer:
             tell_outcome(answer["expected_outcome"])
         return exit_codes.REFUSED
-    if request.kind == "sync" and dry_run:
+    if kind == "sync" and dry_run:
         differs = not answer["empty"] or answer["expected_outcome"]["missing"]
         return exit_codes.CHANGES_PENDING if differs else exit_codes.DONE
     if answer["empty"] and (dry_run or not answer.get("owes_more")):
@@ -150,10 +145,7 @@ def _carry_out(
                 {**answer["expected_outcome"], "warnings": [], "next_command": ""}, head="would stay missing"
             )
         return exit_codes.DONE
-    confirm(place, request.domain or confirmed_name(answer["plan"]), yes=yes, if_declined=if_declined)
-    confirmed = api.Starting(**vars(request), hash=answer["hash"], last_run=answer.get("last_run", ""))
-    started = command(place, api.START, confirmed)
-    return finish(place, started, wait=wait, strict=request.strict)
+    return None
 
 
 def _with_new_rights(place: Place, request: api.Planning) -> Row:
@@ -168,10 +160,10 @@ def _with_new_rights(place: Place, request: api.Planning) -> Row:
 
 def plan_only(place: Place, request: api.Planning) -> dict[str, Any]:
     """A plan that is only shown: it takes no lease and overrules no controller."""
-    fields = ALWAYS_SENT | vars(api.Planning(assume_down=(), looks=False)) | vars(request)
+    request = api.Planning(**vars(SENT_FOR_A_PLAN) | vars(request))
     if request.looks and (found := secrets_for(place, request.applications, compare=True, only_warn=True)):
-        fields["secrets"] = found
-    return command(place, api.PLAN, api.Planning(**fields), read_only=True)
+        request = api.Planning(**vars(request), secrets=found)
+    return command(place, api.PLAN, request, read_only=True)
 
 
 def plan_of_run(place: Place, name: str) -> dict[str, Any]:

@@ -7,6 +7,9 @@ import typer
 from failover.cli.app import SETUP, Kubeconfig, Overrides, Policies, State, WithData, Yes, app
 from failover.cli.directories import local_place, own_kubeconfig, place_of
 
+Contexts = Annotated[
+    list[str], typer.Argument(metavar="CONTEXT", help="Contexts of your kubeconfig, in any cloud.")
+]
 Namespaces = Annotated[
     bool,
     typer.Option(
@@ -18,9 +21,7 @@ Namespaces = Annotated[
 
 @app.command(rich_help_panel=SETUP)
 def init(
-    context: Annotated[
-        list[str], typer.Argument(metavar="CONTEXT", help="Contexts of your kubeconfig, in any cloud.")
-    ],
+    context: Contexts,
     example: Annotated[
         str,
         typer.Option("--example", metavar="NAME", help="Add an application of this name: nginx, 9 replicas."),
@@ -42,9 +43,7 @@ def init(
 
 @app.command(rich_help_panel=SETUP)
 def join(
-    context: Annotated[
-        list[str], typer.Argument(metavar="CONTEXT", help="Contexts of your kubeconfig, in any cloud.")
-    ],
+    context: Contexts,
     endpoint: Annotated[
         str,
         typer.Option(

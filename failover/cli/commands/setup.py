@@ -59,6 +59,12 @@ SecretsByName = Annotated[
         help="Find each file of a pushed policy in --secrets by its bare name, as a mounted Secret has it.",
     ),
 ]
+Controllers = Annotated[
+    list[str], typer.Option("--controller", metavar="URL", help="https://… (repeatable).")
+]
+TokenFile = Annotated[Path, typer.Option("--token-file", help="Bearer token, mode 0600.")]
+CaFile = Annotated[Path | None, typer.Option("--ca-file", help="CA of the controller's certificate.")]
+SourceAddress = Annotated[str, typer.Option("--source-address", help="Send probes from this local address.")]
 SeedToken = Annotated[
     Path | None,
     typer.Option(
@@ -88,9 +94,7 @@ def run(
     metrics: Annotated[
         str, typer.Option("--metrics", metavar="HOST:PORT", help="Serve Prometheus metrics.")
     ] = "",
-    source: Annotated[
-        str, typer.Option("--source-address", help="Send probes from this local address.")
-    ] = "",
+    source: SourceAddress = "",
     secrets: Secrets = None,
     allow_exec: AllowExec = None,
     seed: SeedPolicies = None,
@@ -138,16 +142,10 @@ def run(
 @app.command(rich_help_panel=SETUP)
 def vantage(
     name: Annotated[str, typer.Option("--name", help="Its name in the policy.")],
-    controller: Annotated[
-        list[str], typer.Option("--controller", metavar="URL", help="https://… (repeatable).")
-    ],
-    token_file: Annotated[Path, typer.Option("--token-file", help="Bearer token, mode 0600.")],
-    ca_file: Annotated[
-        Path | None, typer.Option("--ca-file", help="CA of the controller's certificate.")
-    ] = None,
-    source: Annotated[
-        str, typer.Option("--source-address", help="Send probes from this local address.")
-    ] = "",
+    controller: Controllers,
+    token_file: TokenFile,
+    ca_file: CaFile = None,
+    source: SourceAddress = "",
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
@@ -161,13 +159,9 @@ def vantage(
 @app.command(rich_help_panel=SETUP)
 def heartbeat(
     cluster: Annotated[str, typer.Option("--cluster", help="Its name in the policy.")],
-    controller: Annotated[
-        list[str], typer.Option("--controller", metavar="URL", help="https://… (repeatable).")
-    ],
-    token_file: Annotated[Path, typer.Option("--token-file", help="Bearer token, mode 0600.")],
-    ca_file: Annotated[
-        Path | None, typer.Option("--ca-file", help="CA of the controller's certificate.")
-    ] = None,
+    controller: Controllers,
+    token_file: TokenFile,
+    ca_file: CaFile = None,
     every: Annotated[
         float, typer.Option("--every", min=0.2, max=60.0, help="Seconds; the policy's probe interval.")
     ] = 5.0,
