@@ -34,8 +34,8 @@ $(STAMP): pyproject.toml constraints.txt
 	PYTHONWARNINGS=ignore::UserWarning $(BIN)/python -m pip install --quiet --no-deps --no-build-isolation -e .
 	@touch $(STAMP)
 
-image: $(STAMP) ## the container image as an OCI layout in build/image, without a container engine (IMAGE=NAME:TAG)
-	deploy/image/build.sh $(BIN)/python build/image '$(IMAGE)'
+image: ## the container image as an OCI layout in build/image, without a container engine (IMAGE=NAME:TAG)
+	deploy/image/build.sh $(PYTHON) build/image '$(IMAGE)'
 
 demo: $(STAMP) ## lose a region in the lab and watch it recover, with a report of the phases
 	$(BIN)/failover lab run region-loss

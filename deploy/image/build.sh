@@ -1,17 +1,24 @@
 #!/usr/bin/env bash
-# Writes the image as an OCI layout, without a container engine: build.sh PYTHON_WITH_PIP LAYOUT IMAGE
+# Writes the image as an OCI layout, without a container engine: build.sh PYTHON LAYOUT IMAGE
 set -euo pipefail
 python=$1 layout=$2 image=$3
 for program in mmdebstrap umoci; do
   command -v $program >/dev/null || { echo "$program is missing: apt-get install mmdebstrap umoci" >&2; exit 1; }
 done
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed (set PYTHON=...)" >&2; exit 1; }
+"$python" -c 'import ensurepip, venv' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
 name=${image##*/} tag=latest
 [[ $name == *:* ]] && tag=${name##*:}
 [[ ! -e $layout || -e $layout/oci-layout ]] || { echo "$layout exists, and is no OCI layout" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-"$(dirname "$0")/rootfs.sh" "$python" "$work/rootfs.tar"
+# The build needs only pip, in the pinned version: older ones take no hashes from a file of constraints.
+"$python" -m venv "$work/pip"
+awk '/^[^ ]/ {pip = /^pip==/} pip' constraints.txt >"$work/pip.txt"
+"$work/pip/bin/python" -m pip install --quiet --disable-pip-version-check --require-hashes --requirement "$work/pip.txt"
+
+"$(dirname "$0")/rootfs.sh" "$work/pip/bin/python" "$work/rootfs.tar"
 rm -rf "$layout"
 mkdir -p "$(dirname "$layout")"
 umoci init --layout "$layout"

@@ -19,7 +19,7 @@ install=("$python" -m pip install --quiet --no-compile --root-user-action ignore
 rm -rf "$work/site/bin"
 mkdir "$work/source"
 cp -rL failover pyproject.toml README.md LICENSE "$work/source"
-"${install[@]}" --no-deps "$work/source"
+"${install[@]}" --no-deps --build-constraint constraints.txt "$work/source"
 rm -rf "$work/site/bin" "$work"/site/failover-*.dist-info/direct_url.json
 find "$work/site/numpy" -type d -name tests -prune -exec rm -rf {} +
 # Of AWS, failover calls Route 53, and what gives it credentials.
