@@ -4,7 +4,7 @@ import asyncio
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from typing import TypeVar
+from typing import Any, TypeVar
 
 RESTART_FIRST_S, RESTART_MAX_S = 1.0, 30.0
 T = TypeVar("T")
@@ -23,6 +23,14 @@ def start_task(
 ) -> asyncio.Task[None]:
     """Runs `work`, and reports an unexpected error. `restart`: it then begins again, after a pause that doubles."""
     return asyncio.ensure_future(_supervise(work, report, restart))
+
+
+async def cancel_and_wait(*tasks: asyncio.Future[Any] | None) -> None:
+    """Cancels the tasks that exist, and waits until they have ended."""
+    started = [task for task in tasks if task is not None]
+    for task in started:
+        task.cancel()
+    await asyncio.gather(*started, return_exceptions=True)
 
 
 def start_thread(call: Callable[[], T]) -> "Future[T]":

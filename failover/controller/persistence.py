@@ -19,7 +19,7 @@ from failover.model.ids import ClusterName, Subject
 from failover.model.inventory import ClusterInventory
 from failover.model.time import Now
 from failover.status.document import Status
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 HEALTH_KEY = "health"
 DEMAND_KEY = "demand"
@@ -154,9 +154,7 @@ class StatePersistence:
 
     async def stop(self) -> None:
         """Cancel the saving that is under way."""
-        if self._saving is not None:
-            self._saving.cancel()
-            await asyncio.gather(self._saving, return_exceptions=True)
+        await cancel_and_wait(self._saving)
 
     async def _save(self, now: Now) -> None:
         """Save the status document often and the rest less often, and read operator state that another process may have

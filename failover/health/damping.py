@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from failover.health.state import History
 from failover.model.policy import Timing
+from failover.model.time import doubling_s
 from failover.model.verdict import VerdictKind
 
 FORGIVEN_AFTER_S = 86_400.0
@@ -62,7 +63,7 @@ def _hold(history: History, timing: Timing, now_mono: float) -> History:
     if not held(history, now_mono):
         quiet_s = now_mono - history.last_hold if history.last_hold is not None else 0.0
         escalations = max(0, escalations - max(0, int(quiet_s // FORGIVEN_AFTER_S))) + 1
-    seconds = min(timing.hold_down_base_s * 2.0 ** min(escalations - 1, 62), timing.hold_down_max_s)
+    seconds = doubling_s(escalations, timing.hold_down_base_s, timing.hold_down_max_s)
     until = now_mono + seconds
     return replace(
         history,

@@ -17,7 +17,8 @@ from failover.model.errors import LocalFault, TargetError, Throttled, Unavailabl
 from failover.model.inventory import missing_right
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
-from failover.supervision import Report, start_task
+from failover.model.time import doubling_s
+from failover.supervision import Report, cancel_and_wait, start_task
 
 WATCH_S = 12
 LATE_S = 4.0
@@ -110,8 +111,7 @@ class Follower:
                     await self._news.wait()
 
     async def close(self) -> None:
-        self._task.cancel()
-        await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_and_wait(self._task)
         self._fail(Unavailable(f"{self._target} was closed", target=self._target), float("inf"))
 
     def _begin_anew(self) -> None:
@@ -158,11 +158,8 @@ class Follower:
         self._failures, self._wanted_mono = self._failures + 1, NEVER
         self._fail(error, hold_s)
         await self._clock.sleep(min(hold_s, TOO_MANY_S))
-        await self._unless_hurried(
-            self._clock.sleep(
-                self._random.uniform(0.5, 1.0) * min(BACK_OFF_MAX_S, 2.0 ** min(self._failures - 1, 8))
-            )
-        )
+        pause_s = self._random.uniform(0.5, 1.0) * doubling_s(self._failures, 1.0, BACK_OFF_MAX_S)
+        await self._unless_hurried(self._clock.sleep(pause_s))
 
     @property
     def _is_awaited(self) -> bool:
@@ -177,9 +174,7 @@ class Follower:
                 await asyncio.wait((working, hurry), return_when=asyncio.FIRST_COMPLETED)
             return working.done() and working.result() is None
         finally:
-            working.cancel()
-            hurry.cancel()
-            await asyncio.gather(working, hurry, return_exceptions=True)
+            await cancel_and_wait(working, hurry)
 
     async def _turn(self) -> None:
         awaited, due = self._is_awaited, self._clock.now().mono >= self.full_list_at
@@ -240,9 +235,7 @@ class Follower:
             if length_s == SHORT_WATCH_S:
                 await self.nodes.ask()  # tells a cut watch from a cluster that does not answer
         finally:
-            for part in parts:
-                part.cancel()
-            await asyncio.gather(*parts, return_exceptions=True)
+            await cancel_and_wait(*parts)
         await self._after_watch(began, length_s)
 
     async def _after_watch(self, began: float, length_s: int) -> None:

@@ -19,6 +19,7 @@ from failover.kube.shapes import Identified, Identity
 from failover.kube.tables import Table, differences
 from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ports import Clock
+from failover.supervision import cancel_and_wait
 
 TableT = TypeVar("TableT", bound=Table[Any])
 NEVER = float("-inf")
@@ -134,9 +135,7 @@ class Stream(Generic[TableT]):
         except ListExpired:
             self.version = 0
         finally:
-            for part in parts:
-                part.cancel()
-            await asyncio.gather(*parts, return_exceptions=True)
+            await cancel_and_wait(*parts)
 
     async def _ask_later(self, length_s: int, until_proven: bool) -> None:
         """Returns only if the watch is of no more use. One that is cut short lasts as long as if it had waited for its bookmark."""

@@ -13,7 +13,7 @@ from failover.kube.stream import events
 from failover.model.errors import TargetError
 from failover.model.inventory import WorkloadState
 from failover.model.ports import Clock
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 POLL_S = 1.0
 """The wait where a watch is refused or breaks: the caller reads again after it."""
@@ -80,5 +80,4 @@ class WorkloadWatches:
         self._news = asyncio.Event()
 
     async def close(self) -> None:
-        tasks = [one.task for one in self._watches.values() if one.task is not None and one.task.cancel()]
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*(one.task for one in self._watches.values()))

@@ -23,6 +23,7 @@ from failover.lab.kubeapi.objects import ObjectStore
 from failover.lab.kubeapi.server import ApiServer
 from failover.lab.load_balancers import LoadBalancers
 from failover.lab.topology import NODE
+from failover.supervision import cancel_and_wait
 from failover.web.read_buffers import use_small_read_buffers
 
 BY_KIND = {kind.kind: kind for kind in KINDS.values()}
@@ -66,10 +67,7 @@ class Region:
             await self.set_faults(request["cluster"], request["faults"])
             return
         key = (request["cluster"], request["flapping"])
-        running = self._flapping.pop(key, None)
-        if running is not None:
-            running.cancel()
-            await asyncio.gather(running, return_exceptions=True)
+        await cancel_and_wait(self._flapping.pop(key, None))
         if request["on"]:
             self._flapping[key] = asyncio.ensure_future(self._flap(request))
         else:

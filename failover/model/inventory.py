@@ -133,11 +133,6 @@ class WorkloadState:
         return Readiness(progress=Progress.PENDING, detail=f"{self.ready} of {self.wanted} replicas ready")
 
     @property
-    def rolled_out(self) -> bool:
-        """Whether `kubectl rollout status` would report success."""
-        return self.rollout.progress is Progress.READY
-
-    @property
     def asked(self) -> int:
         """Replicas that it is to have: also those that its autoscaler is about to add to reach its minimum."""
         least = self.autoscaler.min_replicas if self.autoscaler is not None and self.wanted else 0

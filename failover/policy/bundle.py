@@ -114,13 +114,15 @@ def _documents(text: str) -> list[Any]:
     ]
 
 
-class _Dumper(yaml.SafeDumper):
+class NoAliasDumper(yaml.SafeDumper):
+    """Writes YAML without aliases, which the policy loader refuses."""
+
     def ignore_aliases(self, data: Any) -> bool:
         return True
 
 
 def _dump(documents: Iterable[Any]) -> str:
-    return str(yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False, allow_unicode=True))
+    return str(yaml.dump_all(documents, Dumper=NoAliasDumper, sort_keys=False, allow_unicode=True))
 
 
 def documents_by_name(bundle: Bundle, kind: str) -> dict[str, Any]:

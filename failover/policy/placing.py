@@ -21,8 +21,6 @@ from failover.policy.documents import PlacementDocument, WindowDocument, Workloa
 from failover.policy.fields import smallest_units
 from failover.policy.fleet_index import FleetIndex, Placed
 
-GIB = 1 << 30
-
 
 def clusters_of(index: FleetIndex, document: PlacementDocument) -> Iterable[ClusterEntry]:
     """Clusters that one placement entry selects, in the fleet's order. Unknown names select none; lint reports them."""

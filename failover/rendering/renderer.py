@@ -7,14 +7,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from threading import Event, Lock
 
+from failover import programs
 from failover.policy import LoadResult, load
 from failover.policy.manifests.in_force import Before
 from failover.policy.manifests.sources import Rendered, RenderOrder, Sources, Tool
 from failover.policy.manifests.spelling import BuiltInKinds
-from failover.rendering import programs
+from failover.programs import Ending
 from failover.rendering.commands import MISSING, command_of, environment_of
-from failover.rendering.programs import Ending
 
+COMPLAINT_MAX = 64 * 1024
 TIMEOUT_S = 30.0
 """Of one run of a program. The largest public charts take a few seconds."""
 TIMEOUT_VARIABLE = "FAILOVER_RENDER_TIMEOUT"
@@ -154,16 +155,17 @@ def _run(command: list[str], order: RenderOrder, timezone: str, stop: Event) -> 
 
 
 def _failed(name: str, ran: programs.Ran, order: RenderOrder) -> Rendered:
-    _, lacks, names = ran.complaint.partition("missing in charts/ directory: ")
+    complaint = ran.complaint[:COMPLAINT_MAX]
+    _, lacks, names = complaint.partition("missing in charts/ directory: ")
     if lacks:
         remedy = f"run `helm dependency build {order.folder}`, and keep its charts/ folder"
         return Rendered(
             failure=f"lacks the dependencies {names.splitlines()[0] if names else ''}, and rendering uses no network: {remedy}"
         )
-    if "out of memory" in ran.complaint or "cannot allocate memory" in ran.complaint:
+    if "out of memory" in complaint or "cannot allocate memory" in complaint:
         return Rendered(failure=f"{name} ran out of memory: look for a loop, or split the application")
     ended = f"was ended by signal {-ran.code}" if ran.code < 0 else f"fails with exit code {ran.code}"
-    return Rendered(failure=f"{name} {ended} (run it by hand to see more)", complaint=ran.complaint)
+    return Rendered(failure=f"{name} {ended} (run it by hand to see more)", complaint=complaint)
 
 
 def _timeout_s() -> float | None:

@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from failover.execution.runs.hash_chain import Line, genesis, verify
-from failover.model.errors import StoreDoubt, StoreUnavailable
+from failover.model.errors import StoreDoubt
 from failover.store.opening import (
     connect,
     create_if_missing,
+    in_store_thread,
     insert_lines,
     install_id_of,
     select_lines,
     transaction,
-    translated,
 )
 from failover.store.schema import COPY_FILE, COPY_ID, COPY_STATE_KEY, SCHEMA_VERSION, version_of
 
@@ -35,18 +35,11 @@ class LocalCopy:
         self._database: sqlite3.Connection | None = None
 
     async def run(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        def guarded() -> T:
-            try:
-                self._database = self._database or self._open()
-                return work(self._database)
-            except sqlite3.Error as error:
-                raise translated(error, self.path) from None
+        def opened() -> T:
+            self._database = self._database or self._open()
+            return work(self._database)
 
-        try:
-            future = asyncio.get_running_loop().run_in_executor(self._thread, guarded)
-        except RuntimeError:
-            raise StoreUnavailable("the store is closed") from None
-        return await future
+        return await in_store_thread(self._thread, opened, self.path)
 
     def _open(self) -> sqlite3.Connection:
         create_if_missing(self.path, (f"PRAGMA application_id = {COPY_ID}", "DELETE FROM meta"))

@@ -2,18 +2,22 @@
 sentences.
 """
 
+import asyncio
 import errno
 import os
 import sqlite3
 import uuid
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Executor
 from contextlib import contextmanager
 from pathlib import Path
+from typing import TypeVar
 
 from failover.execution.runs.hash_chain import Line, genesis, verify
 from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
 from failover.store.schema import APPLICATION_ID, COPY_ID, SCHEMA_VERSION, migrate, version_of
 
+T = TypeVar("T")
 TAIL_CHECKED = 500
 """Entries at the journal's end whose hash chain is verified at every start. `audit verify` checks all entries."""
 
@@ -186,6 +190,18 @@ def transaction(connection: sqlite3.Connection) -> Iterator[None]:
         if connection.in_transaction:
             connection.execute("ROLLBACK")
         raise
+
+
+async def in_store_thread(thread: Executor, function: Callable[[], T], path: Path) -> T:
+    """Runs a function in the thread that owns the database at `path`. Raises StoreError."""
+    try:
+        future = asyncio.get_running_loop().run_in_executor(thread, function)
+    except RuntimeError:
+        raise StoreUnavailable("the store is closed") from None
+    try:
+        return await future
+    except sqlite3.Error as error:
+        raise translated(error, path) from None
 
 
 def translated(error: sqlite3.Error, path: Path) -> StoreError:

@@ -22,12 +22,12 @@ from failover.store.disk_reserve import RESERVE_BYTES, DiskReserve, claim, is_fu
 from failover.store.journal_lines import chained, entry_of
 from failover.store.opening import (
     connect,
+    in_store_thread,
     insert_lines,
     install_id_of,
     open_file,
     select_lines,
     transaction,
-    translated,
 )
 from failover.store.processes import identity, provably_gone
 from failover.store.schema import FILE_NAME
@@ -360,23 +360,10 @@ class SQLiteStore:
                 claim(self._writer, self._reserve.size)
             return result
 
-        return await self._run(self._writing, write)
+        return await in_store_thread(self._writing, write, self._path)
 
     async def _read(self, function: Callable[[], T]) -> T:
-        return await self._run(self._reading, function)
-
-    async def _run(self, thread: ThreadPoolExecutor, function: Callable[[], T]) -> T:
-        def guarded() -> T:
-            try:
-                return function()
-            except sqlite3.Error as error:
-                raise translated(error, self._path) from None
-
-        try:
-            future = asyncio.get_running_loop().run_in_executor(thread, guarded)
-        except RuntimeError:
-            raise StoreUnavailable("the store is closed") from None
-        return await future
+        return await in_store_thread(self._reading, function, self._path)
 
 
 _LEADERSHIP = (

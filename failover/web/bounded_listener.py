@@ -22,7 +22,7 @@ from typing import Any
 from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 STRANGERS_MAX = 256
 NEIGHBOUR_MAX = 64
@@ -109,9 +109,7 @@ class BoundedListener:
 
     async def close(self) -> None:
         """Stop listening, and close every connection."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         for listening in self._sockets:
             listening.close()
         for protocol, connection in list(self._connections.items()):

@@ -99,7 +99,7 @@ async def test_a_plugin_sees_the_environment_without_what_is_our_own(
     ],
 )
 def test_the_last_words_of_a_plugin_are_plain_text_without_secrets(said: bytes, shown: str | None) -> None:
-    assert last_words(said) == (said.decode() if shown is None else shown)
+    assert last_words(said.decode(errors="replace")) == (said.decode() if shown is None else shown)
 
 
 async def test_a_plugin_that_gives_a_certificate(tmp_path: Path) -> None:

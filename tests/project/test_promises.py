@@ -34,7 +34,6 @@ SUPERVISORS = {
     "failover/cli/main.py",
     "failover/controller/election.py",  # gives the lease up, and raises again
     "failover/supervision.py",
-    "failover/notifiers/threads.py",  # hands the error to the task that waits
     "failover/probes/cadence.py",
     "failover/controller/policy_watcher.py",
     "failover/controller/state/observed.py",  # one adapter that breaks stops no other zone

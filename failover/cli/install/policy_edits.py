@@ -18,7 +18,7 @@ from failover.cli.install.site import Data
 from failover.cli.install.survey import Layout
 from failover.cli.membership.files import write_whole
 from failover.policy import LoadResult
-from failover.policy.bundle import Bundle, documents_by_name
+from failover.policy.bundle import Bundle, NoAliasDumper, documents_by_name
 from failover.policy.fields import NAME_PATTERN
 from failover.policy.loader import load_texts
 from failover.probes.addresses import refusal_of
@@ -159,12 +159,7 @@ def with_field(text: str, mapping: Any, key: str, value: Any) -> str:
     return f"{text[:start]}{key}:{written}{'' if found else indent}{text[end:]}"
 
 
-class _Dumper(yaml.SafeDumper):
-    def ignore_aliases(self, data: Any) -> bool:
-        return True
-
-
 def _flow(value: Any) -> str:
     return str(
-        yaml.dump([value], Dumper=_Dumper, default_flow_style=True, sort_keys=False, width=math.inf)
+        yaml.dump([value], Dumper=NoAliasDumper, default_flow_style=True, sort_keys=False, width=math.inf)
     ).strip()[1:-1]

@@ -41,7 +41,7 @@ from failover.model.steps import ScaleStep
 from failover.model.verdict import Verdict
 from failover.planner import plan as make_plan
 from failover.planner import widen
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 CATCH_UP_S = 2.0
 SETTLE_S = 0.1
@@ -58,20 +58,26 @@ class AutomationLoop:
     recommendations: dict[str, Plan] = field(default_factory=dict)
     _task: asyncio.Task[None] | None = None
     _considered: dict[str, tuple[object, float]] = field(default_factory=dict)
-    _outages: OutageFinder | None = None
-    _repairer: DriftRepairer | None = None
-    _preparing: Preparer | None = None
-    _debt_payer: DebtPayer | None = None
+    _finder: OutageFinder = field(init=False)
+    _repairer: DriftRepairer = field(init=False)
+    _preparer: Preparer = field(init=False)
+    _debt_payer: DebtPayer = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._finder = OutageFinder(self.context)
+        self._repairer = DriftRepairer(self.context)
+        self._preparer = Preparer(self.context, self.keeps_prepared_s)
+        self._debt_payer = DebtPayer(self.context)
 
     def consider(self) -> None:
         """Start a decision if an outage is new, or was tried at least `reconsider_s` ago."""
-        context, preparer = self.context, self._preparer()
+        context, preparer = self.context, self._preparer
         preparer.note_verdicts(context.judgement)
         if self._task is not None:
             if not self._task.done():
                 return
             self._task = None
-        cases = self._finder().find(context.judgement)
+        cases = self._finder.find(context.judgement)
         current = {case.key for case in cases}
         for key in [key for key in context.refusals if key not in current]:
             del context.refusals[key]
@@ -87,24 +93,17 @@ class AutomationLoop:
             decisions.append(partial(self._prepare, suspicion))
         elif (ended := (tuple(preparer.ended()), preparer.returning())) != ((), ()):
             decisions.append(partial(self._end_preparations, *ended))
-        elif not cases and (zone := self._drift_repairer().due()) is not None:
+        elif not cases and (zone := self._repairer.due()) is not None:
             decisions.append(partial(self._repair_zone, zone))
-        if (zone := self._drift_repairer().members_due()) is not None:
+        if (zone := self._repairer.members_due()) is not None:
             decisions.append(partial(self._repair_zone, zone, members_only=True))
-        if owed := self._catch_up_planner().due():
+        if owed := self._debt_payer.due():
             decisions.append(partial(self._catch_up_cluster, owed))
         if decisions:
             self._task = start_task(partial(_one_after_the_other, decisions), context.report_defect)
 
     async def stop(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
-
-    def _finder(self) -> OutageFinder:
-        if self._outages is None:
-            self._outages = OutageFinder(self.context)
-        return self._outages
+        await cancel_and_wait(self._task)
 
     def _due(self, case: Outage, now: float) -> bool:
         last = self._considered.get(case.key)
@@ -131,14 +130,9 @@ class AutomationLoop:
             if entries := list(withdrawals(self.context)):
                 await self.context.append(entries)
 
-    def _drift_repairer(self) -> DriftRepairer:
-        if self._repairer is None:
-            self._repairer = DriftRepairer(self.context)
-        return self._repairer
-
     async def _repair_zone(self, zone: ZoneName, *, members_only: bool = False) -> None:
         try:
-            found = await self._drift_repairer().plan(zone, members_only=members_only)
+            found = await self._repairer.plan(zone, members_only=members_only)
             if found is not None:
                 plan, cited = found
                 reason = (
@@ -152,33 +146,22 @@ class AutomationLoop:
         except Refused:
             return  # a run began meanwhile: the zone is checked again later
 
-    def _catch_up_planner(self) -> DebtPayer:
-        if self._debt_payer is None:
-            self._debt_payer = DebtPayer(self.context)
-        return self._debt_payer
-
     async def _catch_up_cluster(self, owed: tuple[Debt, ...]) -> None:
         with suppress(Refused, StoreError):  # it is tried again
-            found = await self._catch_up_planner().plan(owed)
+            found = await self._debt_payer.plan(owed)
             if found is not None:
                 plan, reason = found
                 await open_run(self.context, plan, actor=AUTOMATION, reason=reason, cited=(reason,))
 
     # -- what only adds begins on suspicion ----------------------------------------------------------------------------
 
-    def _preparer(self) -> Preparer:
-        if self._preparing is None:
-            self._preparing = Preparer(self.context, self.keeps_prepared_s)
-        return self._preparing
-
     async def _prepare(self, suspicion: Suspicion) -> None:
-        preparer = self._preparer()
-        plan = await preparer.prepare(suspicion)
+        plan = await self._preparer.prepare(suspicion)
         if plan is None:
             return
         with suppress(Refused, StoreError):  # it is tried again
             await self._open_automatic((plan, True))
-            preparer.prepared(suspicion)
+            self._preparer.prepared(suspicion)
 
     async def _end_preparations(self, aborted: Sequence[tuple[str, Entry]], standing: Sequence[Run]) -> None:
         with suppress(Refused, StoreError):  # it is tried again
@@ -186,7 +169,7 @@ class AutomationLoop:
             aborted = [item for item in aborted if not runs[RunId(item[0])].state.final]
             if aborted:
                 await self.context.append(aborted)
-            plan = await self._preparer().plan_unprepare(standing) if standing else None
+            plan = await self._preparer.plan_unprepare(standing) if standing else None
             if plan is not None:
                 await self._open_automatic((plan, True))
 

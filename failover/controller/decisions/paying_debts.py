@@ -20,6 +20,7 @@ from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.objects import Release, WantedObject
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
+from failover.model.time import doubling_s
 from failover.planner import plan as make_plan
 
 RETRY_FIRST_S, RETRY_MAX_S = 30.0, 3600.0
@@ -50,8 +51,7 @@ class DebtPayer:
 
     def _backoff_elapsed(self, debt: Debt) -> bool:
         times, last = self._tried.get((debt.application, debt.cluster), (0, float("-inf")))
-        pause_s = RETRY_FIRST_S * float(2 ** max(0, times - 1))
-        return self.context.now().mono - last >= min(pause_s, RETRY_MAX_S)
+        return self.context.now().mono - last >= doubling_s(times, RETRY_FIRST_S, RETRY_MAX_S)
 
     async def plan(self, owed: tuple[Debt, ...]) -> tuple[Plan, str] | None:
         """The plan that pays these debts, and its reason; None if the plan is empty or a guard refuses."""

@@ -10,6 +10,7 @@ from failover.controller.state.context import Context
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, TargetError, Throttled
 from failover.model.notifier import Event, Message, Notifier, NotifierType
 from failover.model.ports import Sender
+from failover.model.time import doubling_s
 from failover.paging.messages import REPEAT_S, heartbeat_of, message_of
 from failover.paging.outbox import Thread, after_attempt, after_breaking_off, passed_on, waiting
 from failover.paging.topics import Topic
@@ -101,7 +102,7 @@ class Courier:
     async def _send(self, key: object, message: Message, thread: Thread | None) -> None:
         context, notifier, began = self._context, self.notifier, self._context.now().mono
         failures = self._attempts.get(key, Attempts()).failures + 1
-        back_off_s = min(BACK_OFF_MAX_S, 2.0 ** min(failures - 1, 10))
+        back_off_s = doubling_s(failures, 1.0, BACK_OFF_MAX_S)
         self._attempts[key] = Attempts(failures, began + back_off_s)  # also after a defect
         self._failing_since = began if self._failing_since is None else self._failing_since
         try:

@@ -7,7 +7,7 @@ import msgspec
 from failover.controller.state.context import Context
 from failover.model.errors import Conflict, StoreError
 from failover.paging.outbox import Outbox, Thread, merged
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 OUTBOX_KEY = "outbox"
 PATIENCE_S = 1.0
@@ -88,6 +88,4 @@ class StoredOutbox:
             return None
 
     async def stop(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_and_wait(self._task)

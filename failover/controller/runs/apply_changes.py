@@ -112,7 +112,7 @@ async def apply_changes(
     run = context.runs.get(run.id, run)  # it may have been halted or aborted while the target was read
     permitted: list[tuple[Intent, Permit]] = []
     refused: dict[StepId, Refusal] = {}
-    situation = context.guard_context(evidence=run.citations, readiness=readiness)
+    situation = context.guard_context(readiness=readiness)
     with context.changes.permits() as permits:
         for step, change in wanted:
             intent = compose(context, run, step, change)
@@ -150,7 +150,7 @@ async def apply_change(
     """Carry out one change. The caller journals its effect. A refusal if it may not go now."""
     run = context.runs.get(run.id, run)
     intent = compose(context, run, step, change)
-    answer = grant(intent, run, context.guard_context(evidence=run.citations))
+    answer = grant(intent, run, context.guard_context())
     if not isinstance(answer, Permit):
         return answer
     with context.changes.permits() as permits:

@@ -16,6 +16,7 @@ from failover.model.journal import Run, StepDone, StepFailed, StepState
 from failover.model.objects import UNANSWERED, ObjectAction, ObjectRef, ObjectState, WantedObject
 from failover.model.reasons import Refusal
 from failover.model.steps import DryRunStep, ObjectStep
+from failover.supervision import cancel_and_wait
 
 RETRY_S = 1.0
 """Also the time that an API server gets to notice a new webhook."""
@@ -53,9 +54,7 @@ class DryRuns:
 
     async def stop(self) -> None:
         """Cancel all tries."""
-        for task in self._tries.values():
-            task.cancel()
-        await asyncio.gather(*self._tries.values(), return_exceptions=True)
+        await cancel_and_wait(*self._tries.values())
         self._tries.clear()
 
     async def _try(self, run: Run, step: DryRunStep, pause_s: float) -> Refusal | None:

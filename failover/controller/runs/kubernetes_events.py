@@ -9,7 +9,7 @@ from failover.model.changes import Intent, ScaleChange
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
 from failover.model.permit import Permit
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 BACKLOG_MAX = 1000
 PAUSE_S = 0.02
@@ -52,9 +52,7 @@ class EventWriter:
 
     async def stop(self) -> None:
         """Drop all queued Events."""
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await cancel_and_wait(*self._tasks.values())
         self._tasks.clear()
         self._waiting.clear()
         self._delayed.clear()

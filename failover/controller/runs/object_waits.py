@@ -11,6 +11,7 @@ from failover.model.journal import Run, StepDone, StepFailed
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.reasons import Refusal
 from failover.model.steps import WaitObjectStep, WaitReadyStep
+from failover.supervision import cancel_and_wait
 
 POLL_S = 0.5
 SETTLE_S = 5.0
@@ -65,10 +66,7 @@ class ObjectWaits:
 
     async def stop(self) -> None:
         """Cancel all readings."""
-        tasks = [*self._readings.values(), *(task for task, _ in self._rounds.values())]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*self._readings.values(), *(task for task, _ in self._rounds.values()))
         self._readings.clear()
         self._rounds.clear()
 

@@ -9,7 +9,7 @@ from failover.model.errors import StoreError
 from failover.model.ids import RunId, StepId
 from failover.model.journal import ResolversAsked
 from failover.model.records import ServerAnswer
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 AGAIN_EVERY_S = 10.0
 """How often a resolver that still gives the old answer is asked again."""
@@ -39,10 +39,7 @@ class ResolverWatch:
 
     async def stop(self) -> None:
         """Cancel all questions."""
-        tasks = list(self._asking.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*self._asking.values())
         self._asking.clear()
 
     async def _ask(self, question: Question) -> None:

@@ -36,7 +36,7 @@ from failover.model.ids import RunId
 from failover.model.journal import Run, RunClosed, RunState, RunWidened, StepDone, StepFailed
 from failover.model.objects import ObjectAction
 from failover.model.steps import ChangeRecordsStep, ConditionStep, ObjectStep, ScaleStep, worker_of
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 IDLE_S = 0.5
 DEFECT_S = 10.0
@@ -76,10 +76,7 @@ class Runner:
 
     async def stop(self) -> None:
         """Cancel all work. The next leader reads back changes that were sent and not answered."""
-        tasks = [*self._drivers.values(), *self._workers.values()]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*self._drivers.values(), *self._workers.values())
         await self._scale.events.stop()
         await self._waiting.stop()
         self._drivers.clear()

@@ -24,8 +24,6 @@ from failover.model.plan import releases_stuck
 from failover.model.reasons import Refusal
 from failover.model.steps import Phase, ScaleField, ScaleStep, is_shed
 
-RETRY_READ_S = 0.5
-
 
 class ScaleSteps:
     """Carries out scale steps: replicas of a workload, or the minimum of its autoscaler."""

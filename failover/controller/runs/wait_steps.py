@@ -34,7 +34,7 @@ from failover.model.steps import (
     WaitObjectStep,
     WaitReadyStep,
 )
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 POLL_S = 0.2
 PATIENCE_S = 0.5
@@ -105,10 +105,7 @@ class WaitingSteps:
 
     async def stop(self) -> None:
         """Cancel all readings."""
-        tasks = [*self._reading.values(), *self._unchanged.values()]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*self._reading.values(), *self._unchanged.values())
         await self._objects.stop()
         await self._dry_runs.stop()
         self._reading.clear()

@@ -375,7 +375,6 @@ class Context:
         self,
         judgement: Judgement | None = None,
         *,
-        evidence: tuple[str, ...] = (),
         policy: Policy | None = None,
         readiness: ReadinessReading = NO_READING,
     ) -> GuardContext:
@@ -394,7 +393,6 @@ class Context:
             doubt=self.doubt,
             journal_ok=not self.journal_trouble,
             history=self.history.summaries,
-            person_evidence=evidence,
             sent_last_second=self.changes.last_second(now.mono),
             last_sent=self.changes.last_sent(now.mono),
             owned=self.journal.owned,

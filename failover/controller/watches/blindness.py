@@ -22,20 +22,16 @@ Key = tuple[str, str]
 
 @dataclass(slots=True, kw_only=True)
 class ReportedAlert:
-    """An alert that was told: about `subject` first, and for the same reason about all `members`. `seen_mono`: when any of them was
-    unseen last.
-    """
+    """Causes with the same reason that were reported as one alert. `seen_mono`: the last time at which any of them held."""
 
-    code: str
-    subject: str
-    reason: str
+    first: Cause
     members: set[Key]
     told_mono: float
     seen_mono: float
 
     def takes(self, cause: Cause, now_mono: float) -> bool:
         """Whether a cause that was not told yet belongs to it."""
-        same = bool(cause.reason) and (cause.code, cause.reason) == (self.code, self.reason)
+        same = bool(cause.reason) and (cause.code, cause.reason) == (self.first.code, self.first.reason)
         return same and now_mono - self.told_mono < TOGETHER_S
 
 
@@ -67,10 +63,9 @@ class BlindnessWatch:
                 told.seen_mono = now.mono
             elif now.mono - told.seen_mono >= OVER_AFTER_S:
                 self._told.remove(told)
-                about = f" of {told.subject}" if told.subject else ""
-                self._context.emit_event(
-                    "blind.over", f"{told.code}{about} is over", code=told.code, subject=told.subject
-                )
+                code, subject = told.first.key
+                about = f" of {subject}" if subject else ""
+                self._context.emit_event("blind.over", f"{code}{about} is over", code=code, subject=subject)
         groups = [[found[key] for key in found if key in told.members] for told in self._told]
         self.alerts = tuple(self._alert(group, now) for group in (*groups, *self._early(found)) if group)
         self._repeated = frozenset(
@@ -101,14 +96,7 @@ class BlindnessWatch:
         if known := next((one for one in self._told if one.takes(cause, now_mono)), None):
             known.members.add(cause.key)
             return
-        told = ReportedAlert(
-            code=cause.code,
-            subject=cause.subject,
-            reason=cause.reason,
-            members={cause.key},
-            told_mono=now_mono,
-            seen_mono=now_mono,
-        )
+        told = ReportedAlert(first=cause, members={cause.key}, told_mono=now_mono, seen_mono=now_mono)
         others = [
             item
             for item in found.values()

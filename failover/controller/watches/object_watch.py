@@ -18,7 +18,7 @@ from failover.model.journal import Run, RunState, StepState
 from failover.model.objects import ClusterObjects, ObjectRef, ObjectState, Release, WantedObject
 from failover.model.plan import RunKind
 from failover.model.time import EPOCH_START
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 READ_S = 30.0
 """How long one cluster may take to answer about its objects."""
@@ -147,9 +147,7 @@ class ObjectWatch:
 
     async def stop(self) -> None:
         """Stop checking."""
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_and_wait(self._task)
 
     async def _check(self) -> None:
         context = self._context

@@ -19,6 +19,7 @@ from failover.model.ids import ApplicationName
 from failover.model.journal import RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
+from failover.model.time import doubling_s
 
 LIMITED = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 RETRY_FIRST_S = 15.0
@@ -153,7 +154,7 @@ def _patience(
     if not troubled:
         return
     last = max(item.closed_at for item in troubled if item.closed_at is not None)
-    wait = min(RETRY_FIRST_S * 2 ** (len(troubled) - 1), RETRY_MAX_S)
+    wait = doubling_s(len(troubled), RETRY_FIRST_S, RETRY_MAX_S)
     left = wait - (now - last).total_seconds()
     if left > 0:
         yield refuse(

@@ -36,7 +36,6 @@ NO_READING = ReadinessReading({})
 class GuardContext:
     """`acting_until`: monotonic second after which nothing is sent (-inf: not leading). `paused`, `doubt`: sentences, "" if not.
 
-    `person_evidence`: a person and their fresh probe, cited instead of observations in runs that a person started.
     `sent_last_second`: changes sent per target in the last second, `last_sent`: monotonic second of the latest one (I12).
     `journal_ok`: the store takes appends.
     `owned`: DNS names that this fleet has written.
@@ -58,7 +57,6 @@ class GuardContext:
     journal_ok: bool = True
     history: tuple[RunSummary, ...] = ()
     patience_from: datetime | None = None
-    person_evidence: tuple[str, ...] = ()
     sent_last_second: Mapping[str, int] = field(default_factory=dict)
     last_sent: Mapping[str, float] = field(default_factory=dict)
     owned: frozenset[OwnedName] = frozenset()

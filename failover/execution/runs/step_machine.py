@@ -15,6 +15,7 @@ from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep, is_change
+from failover.model.time import doubling_s
 
 BACK_OFF_FIRST_S = 0.25
 BACK_OFF_MAX_S = 15.0
@@ -114,7 +115,7 @@ def _action(step: Step, state: StepState) -> Action:
 
 def back_off(attempts: int, retry_after_s: float | None) -> timedelta:
     """The pause before the next attempt: doubles up to a limit, and is no shorter than the target asked for (up to 5 minutes)."""
-    seconds = min(BACK_OFF_FIRST_S * 2 ** max(0, attempts - 1), BACK_OFF_MAX_S)
+    seconds = doubling_s(attempts, BACK_OFF_FIRST_S, BACK_OFF_MAX_S)
     return timedelta(seconds=max(seconds, min(retry_after_s or 0.0, 300.0)))
 
 

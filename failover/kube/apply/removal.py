@@ -15,6 +15,7 @@ from failover.kube.apply.bodies import read_state
 from failover.kube.apply.contents import ContentsReader, ReadMetadata, finalizers_of
 from failover.kube.apply.discovery import Discovery, Requests, Resource
 from failover.kube.apply.field_owners import MANAGER
+from failover.kube.apply.immutable import deletes_claims
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.kube.reader import SINGLE_GETS_MAX
@@ -104,7 +105,7 @@ class ObjectRemover:
                 deleting=bool(metadata.get("deletionTimestamp")),
                 held_by=_held_by(item) if ref.kind == "Namespace" else "",
                 keep=str((metadata.get("annotations") or {}).get(KEEP, "")).strip().lower() == "keep",
-                deletes_claims=ref.kind == "StatefulSet" and _deletes_claims(item),
+                deletes_claims=ref.kind == "StatefulSet" and deletes_claims(item),
             )
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             sentence = f"{self._transport.target}: {ref} cannot be read ({type(error).__name__}: {error})"
@@ -193,11 +194,6 @@ class ObjectRemover:
             )
             raise Conflict(sentence, target=self._transport.target)
         return state.resource_version
-
-
-def _deletes_claims(stateful_set: Mapping[str, Any]) -> bool:
-    policy = (stateful_set.get("spec") or {}).get("persistentVolumeClaimRetentionPolicy") or {}
-    return bool(policy.get("whenDeleted") == "Delete")
 
 
 def _held_by(namespace: Mapping[str, Any]) -> str:

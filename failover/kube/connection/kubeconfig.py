@@ -11,7 +11,7 @@ from pathlib import Path
 from urllib.parse import urlsplit, urlunsplit
 
 from failover.kube.connection.certificates import authorities, client_pair
-from failover.kube.connection.config import ClusterConfig, ExecPlugin, Impersonation, Lifetime
+from failover.kube.connection.config import ClusterConfig, Impersonation, Lifetime
 from failover.kube.connection.files import Entry, load, material, read_bytes
 from failover.kube.connection.plugin_sections import plugin_of
 from failover.kube.connection.proxies import checked_proxy, proxy_from_environment
@@ -19,8 +19,6 @@ from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
 from failover.policy.path_lists import files_of
 from failover.secret_files import bearer_token
-
-__all__ = ["SERVICE_ACCOUNT", "ClusterConfig", "ExecPlugin", "read_config"]
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 INSTEAD_OF_PROVIDER = {

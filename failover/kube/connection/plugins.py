@@ -5,23 +5,25 @@ shell, no terminal, a deadline, and room for 64 KiB of output.
 """
 
 import asyncio
-import contextlib
 import json
 import os
 import re
-import signal
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import partial
+from threading import Event
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from failover import programs
 from failover.kube.connection.certificates import client_pair
 from failover.kube.connection.config import NEVER, ExecPlugin
 from failover.model.errors import LocalFault
 from failover.model.ports import Clock
 from failover.model.text import one_line
 from failover.secret_files import bearer_token
+from failover.supervision import start_thread
 
 TIMEOUT_S = 15.0
 AT_ONCE = 4
@@ -72,68 +74,37 @@ def environment_for(plugin: ExecPlugin, ours: Mapping[str, str]) -> dict[str, st
 
 
 async def _run(plugin: ExecPlugin) -> bytes:
+    command, environment, stop = (
+        (plugin.command, *plugin.arguments),
+        environment_for(plugin, os.environ),
+        Event(),
+    )
+    run = partial(programs.run, timeout_s=TIMEOUT_S, stop=stop, output_max=OUTPUT_MAX, confined=False)
+    running = asyncio.wrap_future(start_thread(lambda: run(command, None, environment)))
     try:
-        process = await asyncio.create_subprocess_exec(
-            plugin.command,
-            *plugin.arguments,
-            env=environment_for(plugin, os.environ),
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            start_new_session=True,
-        )
+        ran = await asyncio.shield(running)
     except (OSError, ValueError) as error:
         hint = f": {plain(plugin.install_hint)}" if plugin.install_hint else ""
         raise LocalFault(f"cannot be started: {getattr(error, 'strerror', None) or error}{hint}") from None
-    assert process.stdout is not None
-    assert process.stderr is not None
-    errors = asyncio.create_task(_read_end(process.stderr))
-    try:
-        async with asyncio.timeout(TIMEOUT_S):
-            output = await _read_start(process.stdout)
-            if len(output) > OUTPUT_MAX:
-                raise LocalFault(f"printed more than {OUTPUT_MAX >> 10} KiB")
-            await process.wait()
-            said = last_words(await errors)
-    except TimeoutError:
-        raise LocalFault(f"took more than {TIMEOUT_S:.0f} s") from None
     finally:
-        errors.cancel()
-        await _end(process)
-    if process.returncode != 0:
-        raise LocalFault(f"failed with exit code {process.returncode}{f': {said}' if said else ''}")
-    return output
-
-
-async def _read_start(stream: asyncio.StreamReader) -> bytes:
-    """The output up to its end, or one byte more than is allowed."""
-    output = b""
-    while len(output) <= OUTPUT_MAX and (chunk := await stream.read(OUTPUT_MAX)):
-        output += chunk
-    return output
-
-
-async def _read_end(stream: asyncio.StreamReader) -> bytes:
-    """The last bytes of a stream. It is read to its end, so that a talkative plugin never waits for us."""
-    output = b""
-    while chunk := await stream.read(ERRORS_MAX):
-        output = (output + chunk)[-ERRORS_MAX:]
-    return output
-
-
-async def _end(process: asyncio.subprocess.Process) -> None:
-    """Kill the plugin if it still runs, and all processes that it started."""
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    await process.wait()
+        stop.set()
+        await asyncio.gather(running, return_exceptions=True)
+    if ran.ending is programs.Ending.TOO_MUCH:
+        raise LocalFault(f"printed more than {OUTPUT_MAX >> 10} KiB")
+    if ran.ending is not programs.Ending.EXITED:
+        raise LocalFault(f"took more than {TIMEOUT_S:.0f} s")
+    if ran.code:
+        said = last_words(ran.complaint[-ERRORS_MAX:])
+        raise LocalFault(f"failed with exit code {ran.code}{f': {said}' if said else ''}")
+    return ran.output
 
 
 # -- what it said ------------------------------------------------------------------------------------------------------
 
 
-def last_words(errors: bytes) -> str:
+def last_words(errors: str) -> str:
     """The last line of a plugin's stderr, as plain text, secrets shortened."""
-    lines = [line for line in errors.decode("utf-8", "replace").splitlines() if line.strip()]
+    lines = [line for line in errors.splitlines() if line.strip()]
     return shortened(plain(lines[-1])) if lines else ""
 
 
@@ -144,7 +115,7 @@ def plain(text: str) -> str:
 
 
 def shortened(text: str) -> str:
-    """Text in which whatever may be a secret is cut after four characters."""
+    """Text in which each possible secret is cut after four characters."""
 
     def cut(match: re.Match[str]) -> str:
         word = match.group()

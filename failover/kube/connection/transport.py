@@ -32,8 +32,7 @@ BODY_MAX = 64 * 1024 * 1024
 LINE_MAX = 16 * 1024 * 1024
 CONNECTIONS_MAX = 16
 IDLE_S = 2.0
-"""Idle connections close between two inventories: each holds TLS buffers, for each of a hundred clusters.
-"""
+"""Idle connections close between two inventories: each holds TLS buffers, for each of a hundred clusters."""
 
 BeforeSend = Callable[[], None] | None
 """Called once the credentials are there, right before the bytes go. It raises what forbids them."""
@@ -111,27 +110,21 @@ class Connection:
         if not self.config.compression:
             headers["Accept-Encoding"] = "identity"
         client = _Client(self.config.proxy, keep=False) if fresh else self._open()
+
+        async def send() -> Answer:
+            async with self._answering(
+                client, method, path, body, headers, timeout_s, before_send
+            ) as response:
+                return await _whole(response)
+
         try:
-            answer = await self._send(client, method, path, body, headers, timeout_s, before_send)
+            answer = await send()
             if answer.status == 401 and self._credentials.forget():
-                answer = await self._send(client, method, path, body, headers, timeout_s, before_send)
+                answer = await send()
         finally:
             if fresh:
                 await client.close()
         return answer
-
-    async def _send(
-        self,
-        client: _Client,
-        method: str,
-        path: str,
-        body: bytes | None,
-        headers: dict[str, str],
-        timeout_s: float,
-        before_send: BeforeSend,
-    ) -> Answer:
-        async with self._answering(client, method, path, body, headers, timeout_s, before_send) as response:
-            return Answer(response.status, dict(response.headers), await _bounded(response))
 
     @asynccontextmanager
     async def _answering(
@@ -184,7 +177,7 @@ class Connection:
                         for line in filter(None, whole):
                             yield line
                     return
-                answer = Answer(response.status, dict(response.headers), await _bounded(response))
+                answer = await _whole(response)
         except (TimeoutError, aiohttp.ClientError, OSError, EOFError) as error:
             raise error_of_exception(name, error, write=False) from None
         if answer.status == 401:
@@ -212,8 +205,7 @@ class Connection:
             raise LocalFault(f"the kubeconfig of {config.name}: {error}", target=config.name) from None
 
     def _open(self) -> _Client:
-        if self._client is None:
-            self._client = _Client(self.config.proxy, keep=True)
+        self._client = self._client or _Client(self.config.proxy, keep=True)
         return self._client
 
     async def close(self) -> None:
@@ -224,15 +216,15 @@ class Connection:
             await client.close()
 
 
-async def _bounded(response: aiohttp.ClientResponse) -> bytes:
-    """The whole body. It is unzipped piece by piece, so that a small answer cannot fill the memory."""
+async def _whole(response: aiohttp.ClientResponse) -> Answer:
+    """Reads the whole answer. Its body is unzipped piece by piece, so that a small answer cannot fill the memory."""
     parts, size = [], 0
     async for part in response.content.iter_any():
         parts.append(part)
         size += len(part)
         if size > BODY_MAX:
             raise BodyTooLarge(f"the answer is larger than {BODY_MAX >> 20} MiB")
-    return b"".join(parts)
+    return Answer(response.status, dict(response.headers), b"".join(parts))
 
 
 class Transport:
@@ -254,7 +246,7 @@ class Transport:
 
     async def get(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> dict[str, Any]:
         """A JSON object. Raises Unavailable, LocalFault, NotFound, Throttled."""
-        return await self._request("GET", path, None, "", timeout_s, write=False)
+        return self._object("GET", path, await self.read(path, timeout_s=timeout_s))
 
     async def read(self, path: str, accept: str = "", *, timeout_s: float = READ_TIMEOUT_S) -> bytes:
         """The body of an answer, not decoded. Raises as `get` does."""
@@ -270,28 +262,17 @@ class Transport:
         before_send: BeforeSend = None,
     ) -> dict[str, Any]:
         """Send a write. Also raises Conflict, FencedOff, Rejected, OutcomeUnknown, and what `before_send` raises."""
-        return await self._request(
+        text = await self._answer(
             method, path, body, content_type, WRITE_TIMEOUT_S, write=True, before_send=before_send
         )
+        return self._object(method, path, text, write=True)
 
     async def ask(self, path: str, body: Any) -> dict[str, Any]:
         """A POST that changes nothing, such as an access review."""
-        return await self._request("POST", path, body, "application/json", READ_TIMEOUT_S, write=False)
+        text = await self._answer("POST", path, body, "application/json", READ_TIMEOUT_S, write=False)
+        return self._object("POST", path, text)
 
-    async def _request(
-        self,
-        method: str,
-        path: str,
-        body: Any,
-        content_type: str,
-        timeout_s: float,
-        *,
-        write: bool,
-        before_send: BeforeSend = None,
-    ) -> dict[str, Any]:
-        text = await self._answer(
-            method, path, body, content_type, timeout_s, write=write, before_send=before_send
-        )
+    def _object(self, method: str, path: str, text: bytes, *, write: bool = False) -> dict[str, Any]:
         try:
             found = json.loads(text)
         except (ValueError, RecursionError):

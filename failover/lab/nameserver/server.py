@@ -14,6 +14,7 @@ from failover.lab.nameserver.content import Content, with_records
 from failover.lab.nameserver.faults import Faults
 from failover.lab.nameserver.messages import Responder
 from failover.lab.refusals import OnRefused, ignore_refusal
+from failover.supervision import cancel_and_wait
 
 TCP_IDLE_S = 120.0
 """Longer than any scenario freezes a controller, so that its open connection still works when it wakes up."""
@@ -105,9 +106,7 @@ class NameServer:
             self._udp.close()
         if self._tcp is not None:
             self._tcp.close()
-        for task in self._connections:
-            task.cancel()
-        await asyncio.gather(*self._connections, return_exceptions=True)
+        await cancel_and_wait(*self._connections)
         self._udp = self._tcp = None
 
     def _publish(self, content: Content) -> None:

@@ -256,11 +256,6 @@ class CloudDNSFake(StandIn):
                     reason, fence_text(one.get("rrdatas", ())), fence_text(held.get("rrdatas", ()))
                 )
 
-    async def _drop_connection(self, request: web.Request) -> None:
-        assert request.transport is not None
-        request.transport.close()
-        await asyncio.sleep(3600)
-
     def _change_now(self, number: str) -> dict[str, Any]:
         asked, done_at = self._changes[number]
         return _change_document(number, asked, done=self._mono() >= done_at and not self.faults.frozen)

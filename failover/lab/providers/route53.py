@@ -1,6 +1,5 @@
 """A strict stand-in for Amazon Route 53: one hosted zone with boto3's API, signatures, limits and delays."""
 
-import asyncio
 import math
 import re
 import time
@@ -34,7 +33,6 @@ REFERENCE_MAX = 64
 @dataclass(slots=True, kw_only=True)
 class _Change:
     id: str
-    submitted_at: float
     insync_at: float
 
 
@@ -284,12 +282,12 @@ class Route53Fake(StandIn):
             return _error(400, error.code, error.sentence)
         number = f"C{next(self._change_numbers):08d}"
         if self.faults.loses():
-            lost = _Change(id=number, submitted_at=now, insync_at=math.inf)
+            lost = _Change(id=number, insync_at=math.inf)
             return _answer("ChangeResourceRecordSetsResponse", self._info(lost))
         self.rrsets = after
         self.changes_made += 1
         delay_s = math.inf if self.faults.strands() else self.insync_s
-        change = _Change(id=number, submitted_at=now, insync_at=now + delay_s)
+        change = _Change(id=number, insync_at=now + delay_s)
         self._changes[change.id] = change
         self._busy_until = now + self.settle_s
         self.publish_after(delay_s)
@@ -303,11 +301,6 @@ class Route53Fake(StandIn):
             if action == "CREATE" and one.name.startswith(FENCE_PREFIX):
                 held = self.rrsets.get((one.name, "TXT", ""))
                 self.on_refused(code, fence_text(one.values), fence_text(held.values if held else ()))
-
-    async def _drop_connection(self, request: web.Request) -> None:
-        assert request.transport is not None
-        request.transport.close()
-        await asyncio.sleep(3600)
 
     def _info(self, change: _Change) -> str:
         done = self._mono() >= change.insync_at and not self.faults.frozen

@@ -91,3 +91,8 @@ class StandIn(ABC):
             self.faults.throttle -= 1
             return True
         return not self._bucket.take(self._mono())
+
+    async def _drop_connection(self, request: web.Request) -> None:
+        assert request.transport is not None
+        request.transport.close()
+        await asyncio.sleep(3600)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from failover.model.deletion import runs_pods
 from failover.model.objects import REGISTRATION_KINDS, ObjectRef, WebhookRole
 from failover.policy.manifests.objects import Read
 
@@ -47,10 +48,6 @@ def _list(value: Any, *path: str) -> list[Any]:
     return found if isinstance(found, list) else []
 
 
-def _runs_pods(ref: ObjectRef) -> bool:
-    return ref.workload is not None or (ref.group, ref.kind) == ("apps", "DaemonSet")
-
-
 def _services(registration: Read) -> Iterator[ObjectRef]:
     hooks = (_at(one, "clientConfig", "service") for one in _list(registration.data, "webhooks"))
     for one in (*hooks, _at(registration.data, "spec", "service")):
@@ -66,7 +63,7 @@ def _behind(objects: Objects, service: ObjectRef) -> Iterator[ObjectRef]:
     if not isinstance(selector, dict) or not selector:
         return
     for ref, read in objects.items():
-        if _runs_pods(ref) and ref.namespace == service.namespace:
+        if runs_pods(ref) and ref.namespace == service.namespace:
             labels = _at(read.data, "spec", "template", "metadata", "labels")
             if isinstance(labels, dict) and selector.items() <= labels.items():
                 yield ref
@@ -81,7 +78,7 @@ def _helpers(
     namespaces, accounts = {ref.namespace for ref in serves}, _patching_accounts(objects)
     found: dict[ObjectRef, WebhookRole] = {}
     for ref, read in objects.items():
-        if ref.namespace not in namespaces or not (ref.is_job or ref.is_custom or _runs_pods(ref)):
+        if ref.namespace not in namespaces or not (ref.is_job or ref.is_custom or runs_pods(ref)):
             continue
         pod = _at(read.data, "spec", "template", "spec")
         texts = list(_texts(_at(read.data, "spec") if ref.is_custom else pod))
@@ -91,7 +88,7 @@ def _helpers(
         if ref.is_job and words & registered and any(map(_PATCHES.search, texts)):
             found[ref] = WebhookRole.PATCHER
         elif words & secrets or (
-            _runs_pods(ref) and (ref.namespace, _at(pod, "serviceAccountName")) in accounts
+            runs_pods(ref) and (ref.namespace, _at(pod, "serviceAccountName")) in accounts
         ):
             found[ref] = WebhookRole.HELPER
     if secrets and WebhookRole.HELPER not in (role for ref, role in found.items() if ref not in serves):

@@ -135,14 +135,14 @@ def ask_for(
     )
 
 
-def fill(state: State, ask: Ask, *, fresh: bool = False, rounds_max: int = ROUNDS_MAX) -> None:
+def fill(state: State, ask: Ask, *, fresh: bool = False) -> None:
     """Place what fits, and change `state` accordingly. `fresh`: ignore replicas that a row already holds when sharing
     by weight.
 
-    Ends after `rounds_max` rounds or when no row is open. A closed row stays closed, because nothing is given back
+    Ends after `ROUNDS_MAX` rounds or when no row is open. A closed row stays closed, because nothing is given back
     meanwhile.
     """
-    for number in range(rounds_max):
+    for number in range(ROUNDS_MAX):
         open_ = _open(state, ask)
         if not open_.all():
             ask = ask.narrowed(open_)

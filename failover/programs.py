@@ -15,7 +15,6 @@ from pathlib import Path
 from threading import Event
 
 OUTPUT_BYTES_MAX = 32 * 1024 * 1024
-COMPLAINT_BYTES_MAX = 64 * 1024
 MEMORY_BYTES_MAX = 4 * 1024**3
 """Helm builds its whole output in memory first. A template that never ends must not take the controller's."""
 _POLL_S = 0.05
@@ -32,7 +31,7 @@ class Ending(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ran:
-    """`output`: empty unless it exited. `complaint`: the beginning of its stderr."""
+    """`output`: empty unless it exited. `complaint`: its stderr."""
 
     ending: Ending
     code: int
@@ -41,9 +40,16 @@ class Ran:
 
 
 def run(
-    command: Sequence[str], folder: Path, environment: Mapping[str, str], *, timeout_s: float, stop: Event
+    command: Sequence[str],
+    folder: Path | None,
+    environment: Mapping[str, str],
+    *,
+    timeout_s: float,
+    stop: Event,
+    output_max: int = OUTPUT_BYTES_MAX,
+    confined: bool = True,
 ) -> Ran:
-    """Raises OSError where the program cannot be started."""
+    """Raises OSError where the program cannot be started. `confined`: limits its memory and its processor time."""
     output, complaint = bytearray(), bytearray()
     with subprocess.Popen(  # noqa: S603 - no shell, and the words are ours
         command,
@@ -55,17 +61,17 @@ def run(
         start_new_session=True,
     ) as process:
         try:
-            _limit(process.pid, timeout_s)
-            ending = _follow(process, output, complaint, time.monotonic() + timeout_s, stop)
+            if confined:
+                _limit(process.pid, timeout_s)
+            ending = _follow(process, output, complaint, time.monotonic() + timeout_s, stop, output_max)
         finally:
-            if process.returncode is None:
-                with suppress(ProcessLookupError, PermissionError):
-                    os.killpg(process.pid, signal.SIGKILL)
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(process.pid, signal.SIGKILL)
     return Ran(
         ending=ending,
         code=process.returncode,
         output=bytes(output) if ending is Ending.EXITED else b"",
-        complaint=complaint[:COMPLAINT_BYTES_MAX].decode(errors="replace"),
+        complaint=complaint.decode(errors="replace"),
     )
 
 
@@ -78,7 +84,12 @@ def _limit(pid: int, timeout_s: float) -> None:
 
 
 def _follow(
-    process: "subprocess.Popen[bytes]", output: bytearray, complaint: bytearray, deadline: float, stop: Event
+    process: "subprocess.Popen[bytes]",
+    output: bytearray,
+    complaint: bytearray,
+    deadline: float,
+    stop: Event,
+    output_max: int,
 ) -> Ending:
     assert process.stdout is not None
     assert process.stderr is not None
@@ -95,6 +106,6 @@ def _follow(
                     key.data.extend(chunk)
                 else:
                     pipes.unregister(key.fileobj)
-            if len(output) + len(complaint) > OUTPUT_BYTES_MAX:
+            if len(output) > output_max or len(output) + len(complaint) > OUTPUT_BYTES_MAX:
                 return Ending.TOO_MUCH
     return Ending.EXITED
