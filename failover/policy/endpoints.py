@@ -63,7 +63,7 @@ def _line_of(name: str, what: str) -> str:
     try:
         text = decoded(read_private_file(Path(name), what, others_may_read=True)).strip()
     except NotText:
-        raise LocalFault(f"the {what} {name} is no text") from None
+        raise LocalFault(f"the {what} {name} is not a text file") from None
     if not text:
         raise LocalFault(f"the {what} {name} is empty")
     if not text.isprintable():

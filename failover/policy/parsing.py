@@ -96,7 +96,7 @@ def _problem(marked: Marked, kind: str, item: ErrorDetails) -> Problem:
     if value is None and item["type"].endswith("_type"):
         return marked.problem(path, "has no value")
     if item["type"] == "model_type":
-        return marked.problem(path, f"holds fields, one a line or in {{ }}, not {shown(value)}")
+        return marked.problem(path, f"must be a mapping, not {shown(value)}")
     # Sentences of our own field types name the value themselves.
     tell = item["type"] != "value_error" and isinstance(value, str | int | float | bool)
     return marked.problem(

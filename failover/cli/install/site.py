@@ -145,7 +145,7 @@ class Site:
         return {key: base64.b64decode(value) for key, value in data.items()}
 
     def write_secret(self, part: str, data: Mapping[str, bytes]) -> None:
-        """The part's present pods are noted in it as outdated, unless they wait for this Secret."""
+        """Writes the part's Secret, and marks its pods for a restart, except those that wait for the Secret to exist."""
         is_new = not self.secret(part)
         begun = (one for one in self.pods(part) if not is_new or one["status"].get("phase") != "Pending")
         marks = {

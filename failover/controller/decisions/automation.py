@@ -153,7 +153,7 @@ class AutomationLoop:
                 plan, reason = found
                 await open_run(self.context, plan, actor=AUTOMATION, reason=reason, cited=(reason,))
 
-    # -- what only adds begins on suspicion ----------------------------------------------------------------------------
+    # -- replicas are prepared on suspicion ----------------------------------------------------------------------------
 
     async def _prepare(self, suspicion: Suspicion) -> None:
         plan = await self._preparer.prepare(suspicion)
@@ -203,7 +203,7 @@ class AutomationLoop:
         )
         confirmed = case.failing_percent == 100
         stopped = await stop_planned_runs(
-            context, plan, known_since, confirmed=confirmed, whole=not case.applications
+            context, plan, known_since, confirmed=confirmed, cluster_lost=not case.applications
         )
         covering = self._covering(case)
         held = [item for running in covering for item in await self._widen(running, case, plan, snapshot)]

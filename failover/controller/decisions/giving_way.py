@@ -30,7 +30,7 @@ PLANNED = (
 
 
 async def stop_planned_runs(
-    context: Context, plan: Plan, known_since: datetime | None, *, confirmed: bool, whole: bool
+    context: Context, plan: Plan, known_since: datetime | None, *, confirmed: bool, cluster_lost: bool
 ) -> bool:
     """Stop planned runs that are in the way of the plan for an outage at their next safe point. True if there are any.
 
@@ -46,7 +46,9 @@ async def stop_planned_runs(
             or is_automatic(run.actor)
             or run.plan.run_kind is RunKind.REBALANCE
         )
-        and gives_way_to_loss(run, plan, lost, known_since=known_since, whole=whole and confirmed)
+        and gives_way_to_loss(
+            run, plan, lost, known_since=known_since, cluster_lost=cluster_lost and confirmed
+        )
     ]
     if not stopped:
         return False
@@ -62,13 +64,13 @@ async def stop_planned_runs(
 
 
 def gives_way_to_loss(
-    run: Run, plan: Plan, lost: Collection[ClusterName], *, known_since: datetime | None, whole: bool
+    run: Run, plan: Plan, lost: Collection[ClusterName], *, known_since: datetime | None, cluster_lost: bool
 ) -> bool:
     """Whether an unfinished run stops for the loss that `plan` answers.
 
     It does if it holds an application that the plan moves, counts on a lost cluster, or if there is too little room for what was
     lost. A rebalancing always does. A person who started a run after the loss was known (`known_since`) wants it all the same.
-    `whole`: a cluster is lost, and not one application there, which a drain may have caused itself.
+    `cluster_lost`: a whole cluster is lost. The loss of one application does not count: a drain may have caused it.
     """
     kind = run.plan.run_kind
     if kind not in PLANNED or kind is RunKind.REBALANCE:
@@ -76,7 +78,7 @@ def gives_way_to_loss(
     touched = bool(set(busy_applications(run)) & _moving(plan))
     if kind.about_names:
         return touched
-    if not whole or (known_since is not None and run.opened_at > known_since):
+    if not cluster_lost or (known_since is not None and run.opened_at > known_since):
         return False
     return touched or _lacks_room(plan) or _counts_on(run, lost)
 

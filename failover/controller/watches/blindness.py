@@ -1,4 +1,4 @@
-"""Tells what the controller cannot see: one alert for each cause, with its remedy, and a word when it is over."""
+"""Reports the controller's blind spots: one alert for each cause, with its remedy, and an event when it ends."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -121,7 +121,7 @@ class BlindnessWatch:
 
 
 def _sentence(first: Cause, others: Sequence[Cause]) -> str:
-    """What cannot be seen, and what else for the same reason."""
+    """The sentence of the first cause, with the subjects of the others."""
     if not others:
         return first.sentence
     names = [item.subject for item in others[:NAMED_MAX]]

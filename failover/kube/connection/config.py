@@ -1,4 +1,4 @@
-"""What a kubeconfig comes to for one cluster: where its API server is, and as whom we speak to it."""
+"""The settings of one cluster from a kubeconfig: the address of its API server, and our credentials."""
 
 import base64
 import json
@@ -55,7 +55,7 @@ class Lifetime:
     ends: float
 
     def ends_soon(self, at: float) -> bool:
-        """True in its last tenth, at most a week: what is renewed each day is no news."""
+        """True in its last tenth, at most a week: a credential that is renewed daily raises no warning."""
         return at >= self.ends - min(WEEK_S, (self.ends - self.begins) / 10)
 
 
@@ -88,7 +88,7 @@ class ClusterConfig:
 
     @property
     def credential(self) -> str:
-        """What shows the API server who we are, and where it stands."""
+        """Names the credential and its place, for messages."""
         if self.token_file:
             return f"the token in {self.token_file}"
         if self.plugin is not None:

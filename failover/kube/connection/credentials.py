@@ -1,4 +1,4 @@
-"""As whom a request goes out: token, password or client certificate, and whose rights it asks for."""
+"""Gives each request its identity: token, password or client certificate, and impersonation."""
 
 import asyncio
 import base64
@@ -32,7 +32,7 @@ class Identity:
 
 
 class Credentials:
-    """The identity for one cluster. What a plugin or a file gave is kept until shortly before it expires."""
+    """The identity for one cluster. Keeps the credential of a plugin or a file until shortly before it expires."""
 
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self._config = config

@@ -88,7 +88,7 @@ class Kubeconfig:
     entries: Mapping[tuple[str, str], Entry]
 
     def entry(self, kind: str, name: str) -> Entry:
-        """Raises LocalFault that names what there is."""
+        """Raises LocalFault that lists the entries of this kind."""
         if (kind, name) in self.entries:
             return self.entries[kind, name]
         there = ", ".join(name for one, name in self.entries if one == kind) or "none"
@@ -117,7 +117,7 @@ def load(names: Sequence[str]) -> Kubeconfig:
 
 
 def read_bytes(path: Path) -> bytes:
-    """The content of a file. Raises OSError also for what is none: reading a pipe could take for ever."""
+    """The content of a file. Raises OSError also for a path that is not a regular file: reading a pipe could take for ever."""
     if path.exists() and not path.is_file():
         raise OSError(errno.EINVAL, "it is not a regular file")
     return path.read_bytes()
@@ -182,7 +182,7 @@ def _load_one(path: Path) -> Kubeconfig:
 
 
 def _parsed(path: Path) -> Kubeconfig | str:
-    """The content of a file, or the sentence that says what is wrong with it."""
+    """Parses a file. Returns a sentence if that fails."""
     try:
         return _checked(path, _document(decoded(read_bytes(path))))
     except LocalFault as error:
@@ -219,9 +219,11 @@ def _checked(path: Path, data: Any) -> Kubeconfig:
 
 def _section(path: Path, items: Any, section: str, kind: str) -> Iterator[Entry]:
     if not isinstance(items, list | None):
-        raise LocalFault(f"{path} is not a kubeconfig: {section} is no list")
+        raise LocalFault(f"{path} is not a kubeconfig: {section} must be a list")
     for item in items or []:
         fields = item.get(kind) or {} if isinstance(item, dict) else None
         if not isinstance(fields, dict):
-            raise LocalFault(f"{path} is not a kubeconfig: an entry in {section} is not as it must be")
+            raise LocalFault(
+                f"{path} is not a kubeconfig: each entry in {section} must be a mapping with `name` and `{kind}`"
+            )
         yield Entry(path, kind, text_in(item, "name", f"{path}: {section}"), fields)

@@ -1,6 +1,6 @@
 """Runs credential plugins (`aws`, `gke-gcloud-auth-plugin`, `kubelogin`, `tsh`) as kubectl does, with limits.
 
-A plugin gets the controller's whole environment, as from kubectl, but for what is failover's own (`FAILOVER_*`). It gets no
+A plugin gets the controller's whole environment, as from kubectl, except failover's own variables (`FAILOVER_*`). It gets no
 shell, no terminal, a deadline, and room for 64 KiB of output.
 """
 

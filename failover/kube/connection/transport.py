@@ -35,7 +35,7 @@ IDLE_S = 2.0
 """Idle connections close between two inventories: each holds TLS buffers, for each of a hundred clusters."""
 
 BeforeSend = Callable[[], None] | None
-"""Called once the credentials are there, right before the bytes go. It raises what forbids them."""
+"""Called once the credentials are there, right before the bytes go. It raises to stop the request."""
 
 
 class _Client:
@@ -60,7 +60,7 @@ class _Client:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What an API server, or something on the way, answered."""
+    """The response of an API server, or of a proxy before it."""
 
     status: int
     headers: dict[str, str]

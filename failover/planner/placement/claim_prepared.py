@@ -1,7 +1,7 @@
-"""Finds the replicas, started on suspicion, that a plan claims: it counts them as its own additions.
+"""Lets an evacuation claim prepared replicas: it counts them as its own additions.
 
-So the plan of an evacuation says what was displaced, and waits until these replicas are ready, whether they were ordered a
-minute ago or are still to be ordered.
+While a cluster is only suspected, a preparation starts replicas for it in other clusters. The evacuation then lists these
+replicas as displaced, and waits until they are ready. Its *sources* are the clusters that it empties.
 """
 
 from collections.abc import Mapping
@@ -34,32 +34,30 @@ class ClaimedReplicas:
 def claim_prepared(
     fleet: FleetView, case: PlacementRequest, given_up: Mapping[ClusterName, int]
 ) -> dict[ClusterName, ClaimedReplicas]:
-    """Prepared replicas of one workload, at most as many as its sources lose besides those that the plan places itself.
+    """Claims one workload's prepared replicas, by cluster, for the lost replicas that the plan does not place itself.
 
-    `given_up`: clusters in which it gives up replicas for another application.
+    `given_up`: clusters in which the workload gives up replicas for another application.
     """
     if fleet.request.run_kind is RunKind.PREPARATION or case.single:
         return {}
-    left = _ran_in_sources(fleet, case) - case.loss.replicas
+    lost = _ran_in_sources(fleet, case)
+    unclaimed = lost - case.loss.replicas
     found: dict[ClusterName, ClaimedReplicas] = {}
     for cluster in sorted(rule.cluster for rule in case.workload.placement):
         prepared = fleet.snapshot.prepared.get((cluster, case.workload.ref))
         state = fleet.state(cluster, case.workload.ref)
         if prepared is None or state is None or prepared.application != case.application.name:
             continue
-        if (
-            cluster in given_up
-            or cluster in case.stuck
-            or not fleet.carries(cluster)
-            or state.wanted < prepared.after
-        ):
-            continue  # with fewer than were prepared, somebody has removed them
-        # The replicas that make a cluster whole go together: none of them may be left to be unprepared.
-        whole = case.least - prepared.before if _ran_in_sources(fleet, case) else 0
-        number = min(prepared.replicas, max(left, whole))
+        if cluster in given_up or cluster in case.stuck or not fleet.carries(cluster):
+            continue
+        if state.wanted < prepared.after:
+            continue  # the prepared replicas were removed meanwhile
+        # A cluster needs `case.least` replicas to serve. Claim them all: unclaimed replicas are removed later.
+        at_least = case.least - prepared.before if lost else 0
+        number = min(prepared.replicas, max(unclaimed, at_least))
         if number <= 0:
             continue
-        left -= number
+        unclaimed -= number
         found[cluster] = ClaimedReplicas(
             state=_without(state, number, prepared.minimum_before),
             after=state.wanted,
@@ -69,22 +67,20 @@ def claim_prepared(
 
 
 def running_beside_stuck(fleet: FleetView, case: PlacementRequest, counted: int) -> int:
-    """Prepared replicas that run in clusters where others cannot start. They replace lost ones, beyond the `counted` ones."""
+    """Counts the prepared replicas that run in clusters where others cannot start. Excludes replicas already `counted`."""
     running = 0
     for cluster, waiting in case.stuck.items():
-        prepared, state = (
-            fleet.snapshot.prepared.get((cluster, case.workload.ref)),
-            fleet.state(cluster, case.workload.ref),
-        )
+        prepared = fleet.snapshot.prepared.get((cluster, case.workload.ref))
+        state = fleet.state(cluster, case.workload.ref)
         if prepared is not None and state is not None:
             running += max(0, min(prepared.replicas, state.wanted - replicas_in(waiting) - prepared.before))
     return max(0, min(running, _ran_in_sources(fleet, case) - counted)) if running else 0
 
 
 def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
-    """Replicas of the workload in the sources, without those that were prepared there. The demand if a source was never read.
+    """Counts the workload's replicas in the sources, without prepared ones. Returns its demand if a source was never read.
 
-    A source that an earlier run moved away from counts no more: that run claimed what it needed.
+    Skips a source that an earlier run has emptied: that run has claimed its replicas.
     """
     places = [
         rule.cluster

@@ -80,7 +80,7 @@ class Group:
         return frozenset(found)
 
     def restrict(self, case: PlacementRequest, clusters: Collection[ClusterName]) -> PlacementRequest:
-        """The case with only these candidates."""
+        """Restricts the request to these clusters."""
         candidates = {name: one for name, one in case.candidates.items() if name in clusters}
         return replace(
             case, candidates=candidates, least=self.least[case.workload.ref], bound=bool(self.writers)

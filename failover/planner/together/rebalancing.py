@@ -1,4 +1,13 @@
-"""Keeps groups whole in a rebalancing: opens the clusters that the placement prefers, and empties a cluster of all or nothing."""
+"""Keeps groups whole in a rebalancing. A group is a set of workloads that serve clients only where all of them run.
+
+The placement engine moves each workload by itself, so three steps surround it:
+
+1. `open_preferred` starts each group in the preferred clusters that lack it.
+2. `within_group` lets the engine move replicas only between clusters that run the whole group.
+3. `close_or_keep` corrects the engine's answer: a cluster keeps all workloads of a group, or none.
+
+A *divided* workload shares its replicas among the clusters. The others (`Group.each`) run the same number in every cluster.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -13,10 +22,10 @@ from failover.planner.together.groups import Group, Replicas, wanted
 
 @dataclass(slots=True, kw_only=True)
 class Opening:
-    """The first moves of a rebalancing, which start groups in further clusters.
+    """The moves that start groups in further clusters, before the engine runs.
 
-    `replicas`: where they differ afterwards. `moves`: replicas started. `staying`: by workload, the clusters that keep its group.
-    `notes`: why preferred clusters stay empty.
+    `replicas`: the new count of each workload and cluster that changes. `moves`: the number of replicas started.
+    `staying`: for each workload, the clusters that must keep its group. `notes`: why preferred clusters stay empty.
     """
 
     replicas: Replicas = field(default_factory=dict)
@@ -40,22 +49,27 @@ def open_preferred(
     fleet: FleetView, groups: Sequence[Group], free: FreeCapacity, targets: Targets, moves: int
 ) -> Opening:
     """Starts each group in the clusters that its placement prefers, as far as room and `moves` allow."""
-    found = Opening()
+    opening = Opening()
     for group in sorted(groups, key=lambda one: one.application.tier):
         usable = set(group.clusters).intersection(
             *(candidates(fleet, group.application, one, targets, {}) for one in group.workloads)
         )
         whole, running = group.whole_in(fleet), group.running_in(fleet)
         preferred = frozenset[ClusterName]() if group.writers else group.preferred(usable)
-        opened = {name for name in sorted(preferred - whole) if _open(fleet, group, name, free, found, moves)}
+        opened = {
+            name
+            for name in sorted(preferred - whole)
+            if _start_group(fleet, group, name, free, opening, moves)
+        }
         staying = (preferred & whole) | opened
-        held = {name for name in running if not staying or _holds(fleet, group, name)}
-        found.staying |= dict.fromkeys(group.least, staying | held)
-    return found
+        # A group without a preferred cluster stays wherever it runs.
+        pinned = {name for name in running if not staying or _is_pinned(fleet, group, name)}
+        opening.staying |= dict.fromkeys(group.least, staying | pinned)
+    return opening
 
 
-def _holds(fleet: FleetView, group: Group, cluster: ClusterName) -> bool:
-    """Whether a workload there may not move, so that the others stay as well."""
+def _is_pinned(fleet: FleetView, group: Group, cluster: ClusterName) -> bool:
+    """Whether the group must stay in this cluster, because one of its workloads may not leave it."""
     return any(
         wanted(fleet, cluster, one.ref)
         and (not is_movable(fleet, one) or (cluster, one.ref) in fleet.keep_one)
@@ -63,18 +77,18 @@ def _holds(fleet: FleetView, group: Group, cluster: ClusterName) -> bool:
     )
 
 
-def _open(
-    fleet: FleetView, group: Group, cluster: ClusterName, free: FreeCapacity, found: Opening, moves: int
+def _start_group(
+    fleet: FleetView, group: Group, cluster: ClusterName, free: FreeCapacity, opening: Opening, moves: int
 ) -> bool:
-    """Starts what a cluster lacks. A divided workload takes the replica from its fullest cluster, if that has one to spare."""
+    """Starts the group's missing replicas in a cluster. Returns False, with a note, if room or `moves` do not suffice."""
     lacking = {
         one: number
         for one in group.workloads
         if (number := group.least[one.ref] - wanted(fleet, cluster, one.ref)) > 0
     }
     name, needed = group.application.name, sum(lacking.values())
-    notes = found.notes.setdefault(name, [])
-    if found.moves + needed > moves:
+    notes = opening.notes.setdefault(name, [])
+    if opening.moves + needed > moves:
         notes.append(f"{cluster} needs {needed} replicas at once to run all of {name}; `--moves` allows more")
         return False
     savepoint = free.savepoint()
@@ -88,26 +102,29 @@ def _open(
             return False
         free.take(cluster, asked_by(workload, state), number, state.scheduling)
     for workload, number in lacking.items():
-        ref = workload.ref
-        found.replicas[cluster, ref] = group.least[ref]
-        found.moves += number
-        held = {
-            rule.cluster: replicas
-            for rule in workload.placement
-            if fleet.carries(rule.cluster)
-            and (replicas := found.replicas.get((rule.cluster, ref), wanted(fleet, rule.cluster, ref)))
-            > max(1, rule.min_replicas)
-        }
-        if held and ref not in group.each and is_movable(fleet, workload):
-            fullest = max(held, key=lambda name: (held[name], name))
-            found.replicas[fullest, ref] = held[fullest] - 1
+        opening.replicas[cluster, workload.ref] = group.least[workload.ref]
+        opening.moves += number
+        if workload.ref not in group.each and is_movable(fleet, workload):
+            _take_from_fullest(fleet, workload, opening.replicas)
     return True
+
+
+def _take_from_fullest(fleet: FleetView, workload: Workload, replicas: Replicas) -> None:
+    """Removes a replica from the fullest cluster that can spare one, so that the workload's total stays the same."""
+    spare = []
+    for rule in workload.placement:
+        count = replicas.get((rule.cluster, workload.ref), wanted(fleet, rule.cluster, workload.ref))
+        if fleet.carries(rule.cluster) and count > max(1, rule.min_replicas):
+            spare.append((count, rule.cluster))
+    if spare:
+        count, fullest = max(spare)
+        replicas[fullest, workload.ref] = count - 1
 
 
 def within_group(
     fleet: FleetView, group: Group, case: PlacementRequest, opening: Opening
 ) -> PlacementRequest:
-    """The case for the engine: only clusters that run the whole group, with a minimum in those that keep it."""
+    """Restricts the request to clusters that run the whole group, and sets a minimum in those that must keep it."""
     case, staying = group.restrict(case, group.whole_in(fleet)), opening.staying[case.workload.ref]
     found = {
         name: (
@@ -120,9 +137,9 @@ def within_group(
 
 
 def close_or_keep(fleet: FleetView, group: Group, opening: Opening, after: Replicas) -> None:
-    """Completes the engine's answer in `after`: a cluster that the divided workloads have left is emptied, any other stays whole.
+    """Corrects the engine's answer in `after`. `fleet`: with the opening applied.
 
-    `fleet`: as the engine found it.
+    Empties a cluster that all divided workloads have left. Any other cluster keeps a replica of each.
     """
     divided = [ref for ref in group.least if ref not in group.each]
     staying = opening.staying[group.workloads[0].ref]

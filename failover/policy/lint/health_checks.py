@@ -1,4 +1,4 @@
-"""Checks `prepare: true`: Route 53's health checkers must judge an endpoint as its probe does, or healthy ones leave the answers."""
+"""Checks `prepare: true`: Route 53's health checkers must judge an endpoint as its probe does, or they remove healthy ones from DNS."""
 
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address, ip_network
@@ -63,7 +63,7 @@ def _differences(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
     other = [str(status) for status in probe.statuses if status not in ACCEPTED]
     if other:
         sentence = (
-            f"status {', '.join(other)} counts as a failure there, and the healthy cluster would leave the answers. Probe a path "
+            f"status {', '.join(other)} counts as a failure there, and the healthy cluster would be removed from DNS. Probe a path "
             "that answers with 200 to 399"
         )
         yield sentence, False

@@ -116,7 +116,7 @@ def _has_namespace(
 
 
 def _type_problems(written: Written) -> Iterator[Problem]:
-    """It is no Kubernetes object that could be read further."""
+    """Checks kind and apiVersion."""
     version, kind = written.get("apiVersion"), written.get("kind")
     if isinstance(written.get("sops"), dict):
         sentence = (
@@ -163,7 +163,7 @@ def _problems(
         if not only or (only == kind and not group):
             yield from _texts(written, path)
     if "spec" in written.data and not isinstance(written.data["spec"], dict | None) and kind in KINDS:
-        yield written.problem(("spec",), "holds fields, one a line")
+        yield written.problem(("spec",), "must be a mapping")
 
 
 def _is(value: Any, pattern: re.Pattern[str]) -> bool:
@@ -187,16 +187,18 @@ def _name(written: Written, kind: str, metadata: dict[str, Any]) -> Iterator[Pro
 
 
 def _texts(written: Written, path: Path_) -> Iterator[Problem]:
-    """Every value of a mapping is a text."""
+    """Checks that every value of a mapping is a string."""
     held = written.get(*map(str, path))
     if held is None:
         return
     if not isinstance(held, dict):
-        yield written.problem(path, "holds names and texts, one a line")
+        yield written.problem(path, "must map keys to strings")
         return
     for key, value in held.items():
         if value is not None and not isinstance(value, str):
-            what = {bool: "true or false", int: "a number", float: "a number"}.get(type(value), "no text")
+            what = {bool: "true or false", int: "a number", float: "a number"}.get(
+                type(value), "not a string"
+            )
             yield written.problem(
                 (*path, key), f"is {what}, and Kubernetes takes texts here: put it in quotes"
             )

@@ -147,7 +147,7 @@ class Client:
         )
 
     def _why(self, number: int, error: Any) -> str:
-        """The settings are right for a member that has answered before. A load balancer hangs up for a member that is down."""
+        """Says why a request failed. A known member that hangs up is down: its load balancer closes the connection."""
         why = _why(error)
         return "is down" if why == HANGS_UP and self.address.endpoints[number] in self._names else why
 
