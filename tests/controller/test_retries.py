@@ -41,3 +41,8 @@ def test_an_unexpected_error_is_reported_and_delays_the_next_round() -> None:
         await fleet.stop()
 
     run_virtual(story())
+
+
+def test_a_target_that_stays_unreadable_for_hours_keeps_the_longest_pause() -> None:
+    retries, error = Retries(most_s=2.0), Unavailable("no answer", target="south-1")
+    assert [retries.wait_s("south-1", error) for _ in range(2000)][-1] == 2.0
