@@ -81,15 +81,12 @@ def client_pair(certificate: bytes, key: bytes) -> tuple[str, str, Lifetime]:
         shapes = (Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
         fits = secret.public_key().public_bytes(*shapes) == made.public_key().public_bytes(*shapes)
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise LocalFault(f"the client certificate or its key cannot be read: {_first_line(error)}") from None
+        why = str(error).partition("\n")[0][:200]
+        raise LocalFault(f"the client certificate or its key cannot be read: {why}") from None
     if not fits:
         raise LocalFault("the client certificate and the client key do not belong together")
     begins, ends = made.not_valid_before_utc.timestamp(), made.not_valid_after_utc.timestamp()
     return "\n".join(chain) + "\n", found.group() + "\n", Lifetime(CERTIFICATE, begins, ends)
-
-
-def _first_line(error: BaseException) -> str:
-    return (str(error).splitlines() or [""])[0][:200]
 
 
 @lru_cache(maxsize=512)

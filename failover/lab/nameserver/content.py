@@ -17,6 +17,7 @@ import dns.rdtypes.ANY.SOA
 import dns.rrset
 import dns.update
 
+SOA_TTL, NEGATIVE_TTL = 60, 5
 Key = tuple[dns.name.Name, dns.rdatatype.RdataType]
 CNAME_CHAIN_MAX = 8
 _APEX_KEPT = (dns.rdatatype.SOA, dns.rdatatype.NS)
@@ -231,14 +232,7 @@ class Content:
         return replace(self, records={**self.records, key: soa})
 
 
-def empty_zone(
-    apex: str,
-    *,
-    name_servers: Iterable[str] = ("ns1",),
-    address: str = "",
-    soa_ttl: int = 60,
-    negative_ttl: int = 5,
-) -> Content:
+def empty_zone(apex: str, *, name_servers: Iterable[str] = ("ns1",), address: str = "") -> Content:
     """Create a zone with SOA and NS records, serial 1.
 
     `name_servers`: names, relative to the apex or absolute. `address`: IPv4 address of all of them, if given.
@@ -248,19 +242,19 @@ def empty_zone(
     soa = dns.rdata.from_text(
         dns.rdataclass.IN,
         dns.rdatatype.SOA,
-        f"{servers[0]} hostmaster.{origin} 1 3600 600 604800 {negative_ttl}",
+        f"{servers[0]} hostmaster.{origin} 1 3600 600 604800 {NEGATIVE_TTL}",
     )
     ns = frozenset(
         dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.NS, server.to_text()) for server in servers
     )
     records = {
-        (origin, dns.rdatatype.SOA): Records(ttl=soa_ttl, rdatas=frozenset({soa})),
-        (origin, dns.rdatatype.NS): Records(ttl=soa_ttl, rdatas=ns),
+        (origin, dns.rdatatype.SOA): Records(ttl=SOA_TTL, rdatas=frozenset({soa})),
+        (origin, dns.rdatatype.NS): Records(ttl=SOA_TTL, rdatas=ns),
     }
     if address:
         own = dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.A, address)
         records |= {
-            (name, dns.rdatatype.A): Records(ttl=soa_ttl, rdatas=frozenset({own})) for name in servers
+            (name, dns.rdatatype.A): Records(ttl=SOA_TTL, rdatas=frozenset({own})) for name in servers
         }
     return Content(apex=origin, records=records)
 

@@ -1,7 +1,7 @@
 """Builds single steps. A step's id says what it does, so that two plans name the same effect by the same id."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.model.codec import digest
 from failover.model.dns_names import absolute_name
@@ -84,18 +84,8 @@ class Builder:
 
     def regain(self, shed: Shed, *, needs: Iterable[StepId] = (), reason: str) -> ScaleStep:
         """Return replicas to the application that gave them up."""
-        return ScaleStep(
-            id=StepId(f"regain:{self.application}:{shed.cluster}:{_text(shed.workload)}:{shed.after}"),
-            application=self.application,
-            phase=Phase.RELEASE,
-            cluster=shed.cluster,
-            workload=shed.workload,
-            before=shed.before,
-            after=shed.after,
-            owner=shed.owner,
-            needs=tuple(needs),
-            reason=reason,
-        )
+        name = StepId(f"regain:{self.application}:{shed.cluster}:{_text(shed.workload)}:{shed.after}")
+        return replace(self.shed(shed, needs=needs, reason=reason), id=name, phase=Phase.RELEASE)
 
     def scale_minimum(
         self,

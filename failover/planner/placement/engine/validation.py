@@ -1,6 +1,7 @@
 """Reports invalid parts of a problem: unknown capacity, absurd prices, demands without requests or sites."""
 
 from collections import Counter
+from collections.abc import Iterator
 
 import numpy as np
 
@@ -31,64 +32,48 @@ def check(prepared: Prepared) -> tuple[Finding, ...]:
     return tuple(sorted(found, key=lambda finding: (finding.code, finding.subject)))
 
 
-def _of_site(site: Site) -> list[Finding]:
-    found: list[Finding] = []
+def _of_site(site: Site) -> Iterator[Finding]:
     if site.free is None:
-        found.append(
-            Finding(
-                code="unknown-capacity",
-                subject=site.name,
-                sentence=f"the free capacity of {site.name} is unknown, so it takes no replicas",
-            )
+        yield Finding(
+            code="unknown-capacity",
+            subject=site.name,
+            sentence=f"the free capacity of {site.name} is unknown, so it takes no replicas",
         )
     for name, price in sorted(site.price.items()):
         if not np.isfinite(price) or price < 0:
-            found.append(
-                Finding(
-                    code="absurd-price",
-                    subject=site.name,
-                    sentence=f"the price of {name} in {site.name} is {price}; it counts as 0",
-                )
+            yield Finding(
+                code="absurd-price",
+                subject=site.name,
+                sentence=f"the price of {name} in {site.name} is {price}; it counts as 0",
             )
     if site.utilisation is not None and not 0 <= site.utilisation <= UTILISATION_MAX:
-        found.append(
-            Finding(
-                code="absurd-utilisation",
-                subject=site.name,
-                sentence=f"the utilisation of {site.name} is {site.utilisation}, which is not between 0 and 1",
-            )
+        yield Finding(
+            code="absurd-utilisation",
+            subject=site.name,
+            sentence=f"the utilisation of {site.name} is {site.utilisation}, which is not between 0 and 1",
         )
-    return found
 
 
-def _of_demand(demand: Demand, asks_nothing: bool, names: int, minimums: int) -> list[Finding]:
+def _of_demand(demand: Demand, asks_nothing: bool, names: int, minimums: int) -> Iterator[Finding]:
     """`names`: how many existing clusters its rules name. `minimums`: the sum of the minimums in its rules."""
-    found: list[Finding] = []
     if asks_nothing:
-        found.append(
-            Finding(
-                code="no-request",
-                subject=demand.key,
-                sentence=f"{demand.key} has no resource requests, so it is not placed",
-                amount=demand.replicas,
-            )
+        yield Finding(
+            code="no-request",
+            subject=demand.key,
+            sentence=f"{demand.key} has no resource requests, so it is not placed",
+            amount=demand.replicas,
         )
     if names == 0:
-        found.append(
-            Finding(
-                code="no-site",
-                subject=demand.key,
-                sentence=f"the placement of {demand.key} lists no existing cluster",
-                amount=demand.replicas,
-            )
+        yield Finding(
+            code="no-site",
+            subject=demand.key,
+            sentence=f"the placement of {demand.key} lists no existing cluster",
+            amount=demand.replicas,
         )
     if minimums > demand.replicas:
-        found.append(
-            Finding(
-                code="minimum-above-total",
-                subject=demand.key,
-                sentence=f"the minimums of {demand.key} add up to {minimums}, more than its {demand.replicas} replicas",
-                amount=minimums - demand.replicas,
-            )
+        yield Finding(
+            code="minimum-above-total",
+            subject=demand.key,
+            sentence=f"the minimums of {demand.key} add up to {minimums}, more than its {demand.replicas} replicas",
+            amount=minimums - demand.replicas,
         )
-    return found
