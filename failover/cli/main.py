@@ -25,7 +25,10 @@ def _run_and_exit(name: str) -> None:
     collect_garbage_rarely()
     # Before it exits, Python searches all objects for garbage, except frozen ones: a sixth of a short command's time.
     atexit.register(gc.freeze)
-    sys.exit(run_command(name))
+    code = run_command(name)
+    if (remote := sys.modules.get("failover.cli.client.remote")) is not None:
+        remote.exit_if_greeting(code)
+    sys.exit(code)
 
 
 def run_command(name: str) -> int:

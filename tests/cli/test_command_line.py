@@ -299,3 +299,18 @@ async def test_a_journal_whose_end_was_cut_off_no_longer_holds_the_head_that_was
     assert cut.returncode == 1
     assert "the journal was cut off or restored" in cut.stderr
     assert failover("audit", "verify", "--anchor", "7", state=tmp_path).returncode == 64
+
+
+@pytest.mark.parametrize("greets", [True, False])
+def test_an_exit_during_a_greeting_frees_nothing_and_keeps_output_and_code(greets: bool) -> None:
+    script = (
+        "import atexit, threading\n"
+        "from failover.cli import main\n"
+        "from failover.cli.client.remote import GREETING\n"
+        f"threading.Thread(target=threading.Event().wait, name=GREETING if {greets} else 'other', daemon=True).start()\n"
+        "atexit.register(print, 'freed')\n"
+        "main.run_command = lambda name: print('shown') or 3\n"
+        "main.main()\n"
+    )
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout.split()) == (3, ["shown"] if greets else ["shown", "freed"])

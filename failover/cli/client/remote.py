@@ -3,13 +3,16 @@
 import gzip
 import http.client
 import json
+import os
 import queue
 import secrets
 import select
 import ssl
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
@@ -37,6 +40,7 @@ FIRST_CONTACT_S, NEW_LEADER_S, OUTCOME_S = 3.0, 40.0, 90.0
 AGAIN_S = 0.2
 MISDIRECTED_MAX = 3
 TRY_AGAIN = (408, 421, 429, 503)
+GREETING = "greeting"
 NO_ANSWER = (OSError, http.client.HTTPException, ValueError, EOFError)
 
 
@@ -175,7 +179,9 @@ class Remote:
         """The acting controller, or for a read a standby. Raises NoController."""
         arrived: queue.Queue[Line | NoController] = queue.Queue()
         for url in self.context.controllers:
-            threading.Thread(target=lambda url=url: arrived.put(self._greet(url)), daemon=True).start()
+            threading.Thread(
+                target=lambda url=url: arrived.put(self._greet(url)), name=GREETING, daemon=True
+            ).start()
         standby, failures, until = None, list[NoController](), time.monotonic() + 2 * HELLO_S
         for _ in self.context.controllers:
             try:
@@ -307,6 +313,15 @@ class _Attempts:
             print_message(f"{self.why}; trying again")
             self._told = True
         time.sleep(AGAIN_S)
+
+
+def exit_if_greeting(code: int) -> None:
+    """Ends the process at once while a thread still greets a controller: a normal exit frees OpenSSL under it, and crashes."""
+    if any(one.name == GREETING for one in threading.enumerate()):
+        for stream in filter(None, (sys.stdout, sys.stderr)):
+            with suppress(OSError):
+                stream.flush()
+        os._exit(code)
 
 
 def _rank(hello: api.Hello) -> tuple[bool, bool]:
