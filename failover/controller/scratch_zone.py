@@ -4,6 +4,7 @@ import asyncio
 import secrets
 from collections.abc import Awaitable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, TypeVar
 
 from failover.controller.clock import SystemClock
@@ -64,8 +65,10 @@ class ScratchZone:
             )
             for name in self._steered
         ]
+        # A cluster of the fleet may have one of the scratch addresses, but no member here is a cluster's.
+        no_clusters = replace(policy, fleet=replace(policy.fleet, clusters=()))
         for adapter in (self.zone, self.other):
-            adapter.follow(with_only(policy, names))
+            adapter.follow(with_only(no_clusters, names))
 
     def _record_set(self, label: str, **routing: Any) -> RecordSet:
         name = f"{label}.{scratch_root(self.entry.apex)}"

@@ -199,17 +199,17 @@ def prospects(status: Status) -> list[Prospect]:
 
 def _prospect(row: Details) -> Prospect:
     region, missing = row["domains"][0].removeprefix("region/"), row["unplaced"] + row["waiting"]
+    name = next(iter(row.get("names", ())), "")
     if row["survives"] is None:
-        return Prospect(
-            region=region, icon="ask", sentence=f"unknown: {some(row['unseen'], 2)} not read lately"
-        )
+        doubt = f"{some(row['unseen'], 2)} not read lately" if row["unseen"] else name
+        return Prospect(region=region, icon="ask", sentence=f"unknown: {doubt}")
     if not row["survives"]:
         sentence = (
             f"{counted(missing, 'replica')} would be missing"
             if missing
             else "its clients could not be served"
         )
-        aside = f"short of {row['tightest']}" if row["unplaced"] and row["tightest"] else ""
+        aside = f"short of {row['tightest']}" if row["unplaced"] and row["tightest"] else name
         return Prospect(region=region, icon="down", sentence=sentence, aside=aside)
     fits = (
         f"fits, if others give up {counted(row['shed'], 'replica')}"

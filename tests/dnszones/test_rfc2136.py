@@ -24,7 +24,7 @@ from failover.model.errors import FencedOff, LocalFault, Rejected, TargetError, 
 from failover.model.fences import UNREADABLE_OWNER
 from failover.model.policy import Fleet, Policy
 
-from .worlds import SHOP, LabWorld, LoopClock, Writer, create, record, values_at, write_key
+from .worlds import SHOP, LabWorld, LoopClock, Writer, create, record, until_effective, values_at, write_key
 
 EAST, WEST = "192.0.2.10", "198.51.100.10"
 SHOP_EAST, SHOP_WEST = record("shop", EAST), record("shop", WEST)
@@ -246,7 +246,7 @@ async def test_a_hundred_applications_change_at_once_over_one_connection(lab: La
         )
     )
     assert lab.servers[0].updates == 100
-    assert all(answer.matches for answer in await zone.verify(names))
+    await until_effective(zone, *names)
 
 
 async def test_an_answer_larger_than_a_datagram_is_fetched_over_tcp(lab: LabWorld) -> None:

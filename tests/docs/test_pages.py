@@ -299,8 +299,11 @@ def test_dns_refuses_a_run_that_is_halted(reader: Reader) -> None:
         switch(shop.lab, "never-ready", cluster, on=True)
     switch(shop.lab, "datacenter", "north", on=True)
     evacuation(shop, "running")
-    refuse_updates(shop, True)
+    switch(
+        shop.lab, "name-server", "primary", on=True
+    )  # the run waits for a silent server: it cannot end first
     assert shop.failover("pause", "--reason", "what is DNS doing?").returncode == exits.DONE
+    refuse_updates(shop, True)
     for cluster in ("south", "west"):
         switch(shop.lab, "never-ready", cluster, on=False)
     follow_dns_refuses(reader, evacuation(shop, "halted"), resumes=exits.DONE)

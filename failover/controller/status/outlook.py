@@ -9,8 +9,8 @@ from failover.status.document import Details
 
 EVERY_S = 30.0
 AFTER_CHANGE_S = 3.0
-REST_FACTOR = 100.0
-"""It takes at most a hundredth of the time: a plan may have to wait for it."""
+REST_FACTOR, REST_FACTOR_AFTER_CHANGE = 100.0, 20.0
+"""A plan may have to wait for it. So it takes a hundredth of the time at most, and a twentieth while there is no result."""
 
 
 class Outlook:
@@ -27,8 +27,9 @@ class Outlook:
 
     def _situation(self) -> object:
         context = self._context
-        lost = [one.subject for one in context.judgement.verdicts if one.kind.no_longer_serves]
-        return (context.policy.generation, lost, [(run.id, run.state) for run in context.runs.values()][-3:])
+        verdicts = [(one.subject, one.kind) for one in context.judgement.verdicts]
+        runs = [(run.id, run.state) for run in context.runs.values()][-3:]
+        return (context.policy.generation, verdicts, runs)
 
     async def run(self) -> None:
         context, computed_at, took_s = self._context, float("-inf"), 0.0
@@ -38,7 +39,8 @@ class Outlook:
             known = self.row() is not None and all(
                 one["survives"] is not None for one in (self._row or {})["regions"]
             )
-            due = now.mono - computed_at >= max(EVERY_S if known else AFTER_CHANGE_S, REST_FACTOR * took_s)
+            factor = REST_FACTOR_AFTER_CHANGE if self.row() is None else REST_FACTOR
+            due = now.mono - computed_at >= max(EVERY_S if known else AFTER_CHANGE_S, factor * took_s)
             if due and context.leadership.acting(now) and self._is_calm():
                 await self._compute()
                 computed_at, took_s = now.mono, context.now().mono - now.mono
