@@ -5,6 +5,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 PYTEST_ARGS ?=
+PYTEST = $(BIN)/python -m pytest -n auto --durations=20 --durations-min=5 $(PYTEST_ARGS)
 SEEDS ?= 1..1000
 HOURS ?=
 FRESH ?= 3000
@@ -14,10 +15,10 @@ IMAGE ?= failover:0.2.0
 # Tests start hundreds of programs. Without cached bytecode each would compile all of its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 # These targets keep every core busy. Threads of numpy would only spin.
-test simulate simulate-fresh: export OPENBLAS_NUM_THREADS := 1
+test test-slow test-long simulate simulate-fresh: export OPENBLAS_NUM_THREADS := 1
 
 .DEFAULT_GOAL := help
-.PHONY: help install image demo federation test check bench simulate simulate-fresh crashpoints quality disasters schema kube-servers lock clean
+.PHONY: help install image demo federation test test-all test-slow test-long test-servers check bench simulate simulate-fresh crashpoints quality disasters schema kube-servers lock clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-14s %s\n", $$1, $$2}'
@@ -43,9 +44,20 @@ demo: $(STAMP) ## lose a region in the lab and watch it recover, with a report o
 federation: $(STAMP) ## one application over many clusters, with kubectl as the witness (REAL=1: on real control planes)
 	$(BIN)/python -m tests.federation $(if $(REAL),--real)
 
-test: $(STAMP) ## all tests, on all cores; installs the Debian packages of the server tiers when run as root
+test: $(STAMP) ## the quick tests of every package, and one loss in the lab; needs no server and no root
+	$(PYTEST) --suite quick
+
+test-all: test test-slow ## the quick and the slow tests, as CI runs them
+
+test-slow: test-servers ## tests with real servers, labs, and tests that compute for long
+	$(PYTEST) --suite slow
+
+test-long: test-servers ## what does not fit into CI: installations into clusters, mutants, a long simulated world
+	$(PYTEST) --suite long
+	$(if $(PYTEST_ARGS),,$(MAKE) --no-print-directory simulate SEEDS=1..1 HOURS=2)
+
+test-servers: $(STAMP) # as root, installs the Debian packages of the server tiers; says which tiers can run
 	$(BIN)/python -m tests.servers.install
-	$(BIN)/python -m pytest -n auto --durations=40 --durations-min=5 $(PYTEST_ARGS)
 
 check: $(STAMP) ## ruff, mypy strict, import layers, the schema and the tables in docs/ are current
 	$(BIN)/ruff check failover tests

@@ -1,4 +1,4 @@
-"""Fixtures of the server tiers, and the summary that names what was not run.
+"""The choice of a suite, fixtures of the server tiers, and the summary that names what was not run.
 
 A test takes part in a tier by asking for its fixture: `bind_pair`, `control_plane` or `three_control_planes`. All
 are shared, so a test takes names of its own in them (`bind_pair.add_zone`, a namespace); one that kills or freezes
@@ -44,6 +44,7 @@ from .servers.tiers import (
     Tier,
     servers_required,
 )
+from .suites import Suite, suite_of
 
 TIER_OF_FIXTURE = {
     "bind_pair": BIND,
@@ -66,6 +67,11 @@ TIER_OF_FIXTURE = {
     "axe_tier": AXE,
     "image_tier": IMAGE,
 }
+SERVER_PARAMETERS = frozenset(
+    ("bind", "knot", "bind_knot", "powerdns", "powerdns_lmdb", "ministack", "real", "older")
+)
+"""A fixture or test with one of these parameters asks for its server only when it runs."""
+QUICK_ONLY = "FAILOVER_TESTS_QUICK"
 
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -78,8 +84,14 @@ settings.load_profile(
 )  # how long an example takes says something of the machine, not of what is tested
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--suite", choices=list(map(str, Suite)), help="run only this suite of tests/suites.py")
+
+
 def pytest_configure(config: pytest.Config) -> None:
     collect_garbage_rarely()
+    quick = config.getoption("--suite") == Suite.QUICK
+    os.environ[QUICK_ONLY] = "1" if quick else ""
     # Tests bring their own authorities. aiohttp parses the system's bundle twice in every process that imports it.
     os.environ["SSL_CERT_FILE"] = os.devnull
     # No test may reach the fleet of the person who runs it.
@@ -91,19 +103,32 @@ def pytest_configure(config: pytest.Config) -> None:
         "markers", "wallclock: goes by real time; starts a lab or a server, or talks to one"
     )
     worker = getattr(config, "workerinput", None)
-    if worker is not None and lanes.computes(worker):
+    if worker is not None and lanes.computes(worker) and not quick:
         priority.give_way()
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark what goes by real time or asks for a server, so that `-m 'not servers'` leaves it out; note its tiers for the summary."""
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Mark tests that go by real time or need a server, note their tiers for the summary, and keep those of the suite."""
     for item in items:
         if lanes.waits(item.nodeid):
             item.add_marker(pytest.mark.wallclock)
         asked = tiers_of(getattr(item, "fixturenames", ()))
         if asked:
-            item.add_marker(pytest.mark.servers)
             item.user_properties.append(("tiers", asked))
+        if asked or _has_server_parameter(item):
+            item.add_marker(pytest.mark.servers)
+    if wanted := config.getoption("--suite"):
+        config.hook.pytest_deselected(items=[item for item in items if _suite_of(item) != wanted])
+        items[:] = [item for item in items if _suite_of(item) == wanted]
+
+
+def _suite_of(item: pytest.Item) -> Suite:
+    return suite_of(item.nodeid, needs_server=item.get_closest_marker("servers") is not None)
+
+
+def _has_server_parameter(item: pytest.Item) -> bool:
+    parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    return any(isinstance(value, str) and value in SERVER_PARAMETERS for value in parameters)
 
 
 def tiers_of(fixtures: Iterable[str]) -> list[str]:
@@ -113,6 +138,10 @@ def tiers_of(fixtures: Iterable[str]) -> list[str]:
 
 def require_tier(tier: Tier) -> None:
     """Skip the asking test where the tier cannot run, or fail it where servers are required."""
+    if os.environ[QUICK_ONLY]:
+        pytest.fail(
+            f"A quick test asks for {tier.title}: add its parameter to SERVER_PARAMETERS.", pytrace=False
+        )
     problem = tier.problem()
     if problem is None:
         return

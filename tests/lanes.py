@@ -12,6 +12,8 @@ import pytest
 from xdist.scheduler import LoadScopeScheduling
 from xdist.workermanage import WorkerController
 
+from .suites import Suite
+
 COMPUTING = frozenset(
     (
         "benchmarks",
@@ -43,6 +45,7 @@ FIRST = (
     "tests/dashboard/test_browser.py",
     "tests/differential",
     "region-loss-steered",
+    "[region-loss]",
     "follow-the-sun",
     "tests/lab/test_policies_followed.py",
     "tests/simulation/test_oracles_bite.py",
@@ -131,8 +134,8 @@ def _turn(unit: str) -> int:
 # -- hooks, which conftest.py takes over -------------------------------------------------------------------------------
 
 
-def pytest_xdist_auto_num_workers() -> int:
-    return workers()
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    return cores() + 1 if config.getoption("--suite") == Suite.QUICK else workers()
 
 
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Lanes:

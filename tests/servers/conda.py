@@ -1,6 +1,6 @@
 """Programs that the tests take from conda-forge: Helm, Kustomize, and the servers of an older Kubernetes.
 
-`make test` installs them once into the cache, with micromamba. Run this file as `python -m tests.servers.conda` to do only
+`make test-all` installs them once into the cache, with micromamba. Run this file as `python -m tests.servers.conda` to do only
 that; it prints the folder to put on the PATH.
 """
 

@@ -1,4 +1,4 @@
-"""What `make test` does before the tests: see that the server tiers can run, and say which cannot.
+"""What `make test-all` does before the tests: see that the server tiers can run, and say which cannot.
 
 As root it installs the Debian packages that the tiers need. With micromamba it installs Helm, Kustomize and an older
 Kubernetes from conda-forge. Under FAILOVER_REQUIRE_SERVERS=1 it also builds the

@@ -17,7 +17,9 @@ from .kubernetes.build import KUBECTL_MINOR_MIN, KUBERNETES_VERSION, find_kubect
 from .pairs import missing_knot, missing_powerdns
 
 REQUIRE = "FAILOVER_REQUIRE_SERVERS"
-_BY_MICROMAMBA = "put `micromamba` on PATH; `make test` then takes them from conda-forge, once, into a cache."
+_BY_MICROMAMBA = (
+    "put `micromamba` on PATH; `make test-all` then takes them from conda-forge, once, into a cache."
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,14 +40,14 @@ def bind_problem() -> str | None:
     """What keeps the BIND tier from running."""
     if find_named() is not None:
         return None
-    return "The BIND tier needs `named`: run `apt-get install bind9` as root, or `make test` as root, which does it."
+    return "The BIND tier needs `named`: run `apt-get install bind9` as root, or `make test-all` as root, which does it."
 
 
 def knot_problem() -> str | None:
     """What keeps the Knot tier from running."""
     if not missing_knot():
         return None
-    return "The Knot tier needs `knotd`: run `apt-get install knot` as root, or `make test` as root, which does it."
+    return "The Knot tier needs `knotd`: run `apt-get install knot` as root, or `make test-all` as root, which does it."
 
 
 def powerdns_problem() -> str | None:
@@ -53,7 +55,7 @@ def powerdns_problem() -> str | None:
     if missing_powerdns():
         return (
             "The PowerDNS tier needs `pdns_server` and its SQLite backend: run `apt-get install pdns-server "
-            "pdns-backend-sqlite3` as root, or `make test` as root, which does it."
+            "pdns-backend-sqlite3` as root, or `make test-all` as root, which does it."
         )
     return knot_problem()
 
@@ -63,7 +65,7 @@ def lmdb_problem() -> str | None:
     if missing_powerdns("lmdb"):
         return (
             "The tier of PowerDNS with LMDB needs `pdns_server` and that backend: run `apt-get install pdns-server "
-            "pdns-backend-lmdb` as root, or `make test` as root, which does it."
+            "pdns-backend-lmdb` as root, or `make test-all` as root, which does it."
         )
     return knot_problem()
 
@@ -80,9 +82,7 @@ def others_problem() -> str | None:
     """What keeps octoDNS and ministack from running."""
     if not observers.missing():
         return None
-    return (
-        "octoDNS and ministack are not installed: `make test` installs them once into a cache of their own."
-    )
+    return "octoDNS and ministack are not installed: `make test-all` installs them once into a cache of their own."
 
 
 def kubernetes_problem() -> str | None:
@@ -124,28 +124,28 @@ def promtool_problem() -> str | None:
     """What keeps the alert rules from being tested."""
     if shutil.which("promtool") is not None:
         return None
-    return "The alert rules need `promtool`: run `apt-get install prometheus` as root, or `make test` as root, which does it."
+    return "The alert rules need `promtool`: run `apt-get install prometheus` as root, or `make test-all` as root, which does it."
 
 
 def alertmanager_problem() -> str | None:
     """What keeps notifications from being sent to a real Alertmanager."""
     if find_alertmanager() is not None:
         return None
-    return "Alertmanager is missing: run `apt-get install prometheus-alertmanager` as root, or `make test` as root, which does it."
+    return "Alertmanager is missing: run `apt-get install prometheus-alertmanager` as root, or `make test-all` as root, which does it."
 
 
 def chromium_problem() -> str | None:
     """What keeps the live page from being opened in a browser."""
     if find_chromium() is not None:
         return None
-    return "The live page needs `chromium`: run `apt-get install chromium` as root, or `make test` as root, which does it."
+    return "The live page needs `chromium`: run `apt-get install chromium` as root, or `make test-all` as root, which does it."
 
 
 def axe_problem() -> str | None:
     """What keeps the accessibility of the live page from being checked."""
     if axe_script().exists():
         return None
-    return "axe-core is not installed: put `npm` on PATH; `make test` then installs it once into a cache."
+    return "axe-core is not installed: put `npm` on PATH; `make test-all` then installs it once into a cache."
 
 
 def image_problem() -> str | None:
@@ -153,7 +153,7 @@ def image_problem() -> str | None:
     if missing := tuple(
         name for name in ("mmdebstrap", "umoci", "bwrap", "systemd-analyze") if shutil.which(name) is None
     ):
-        return f"The image and the units need {_listed(missing)}: run `apt-get install mmdebstrap umoci bubblewrap systemd` as root, or `make test` as root, which does it."
+        return f"The image and the units need {_listed(missing)}: run `apt-get install mmdebstrap umoci bubblewrap systemd` as root, or `make test-all` as root, which does it."
     return (
         None
         if os.geteuid() == 0

@@ -37,7 +37,7 @@ def mounted(tmp_path: Path, size: str) -> Iterator[Path]:
     place = tmp_path / "disk"
     place.mkdir()
     if os.geteuid() != 0:
-        _cannot_mount("only root may mount a small file system: run `make test` as root")
+        _cannot_mount("only root may mount a small file system: run `make test-all` as root")
     done = subprocess.run(
         ["mount", "-t", "tmpfs", "-o", f"size={size},mode=0700", "tmpfs", str(place)], capture_output=True
     )

@@ -1,7 +1,7 @@
 """Programs of other people that look at what we did, in an environment of their own: octoDNS, and ministack for Route 53.
 
 Their pins would move ours (ministack wants one botocore exactly), so they never share our environment. Pinned with
-hashes in `requirements.txt`; `make test` installs them once into the cache.
+hashes in `requirements.txt`; `make test-all` installs them once into the cache.
 """
 
 import os

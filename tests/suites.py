@@ -1,0 +1,84 @@
+"""Divides the tests into three suites. Each test is in exactly one; `pytest --suite NAME` runs it.
+
+* `quick`, by `make test`: needs no server and no root, and has minutes. It is where a new test goes by itself.
+* `slow`, by `make test-all` and CI: real servers, labs, and tests that compute for long.
+* `long`, by `make test-long`: what does not fit into CI's hour.
+
+An entry below is the beginning of a test's id, without `tests/`. The longest entry that fits decides.
+"""
+
+from enum import StrEnum
+
+
+class Suite(StrEnum):
+    QUICK = "quick"
+    SLOW = "slow"
+    LONG = "long"
+
+
+_SCENARIO = "lab/test_scenarios.py::test_a_scenario_ends_as_expected_and_prints_one_report"
+
+LONG = (
+    "differential/",
+    "docs/test_pages.py::test_clusters_come_and_go",
+    "docs/test_pages.py::test_what_is_looked_up[docs/simulation.md]",
+    "docs/test_pages_from_a_laptop.py",
+    "install/",
+    "planner/placement/test_preferences.py",
+    "simulation/test_oracles_bite.py",
+    "simulation/test_seeds.py::test_a_world_that_lasts_longer",
+)
+LABS = (
+    "cli/test_following.py",
+    "cli/test_long_running.py",
+    "cli/test_without_a_controller.py",
+    "crashpoints/",
+    "dashboard/test_browser.py",
+    "docs/",
+    "etcd/",
+    "federation/",
+    "lab/test_faults.py",
+    "lab/test_launcher.py",
+    "lab/test_policies_followed.py",
+    "lab/test_scenarios.py",
+    "lab/test_stale_writer.py",
+    "lab/test_steered_lab.py",
+    "lab/test_trouble.py",
+    "notifiers/test_lab.py",
+    "promises/test_live.py",
+    "real/",
+    "remote/",
+    "rendering/test_in_a_lab.py",
+    "servers/",
+    "steering/",
+)
+"""These start labs or servers of their own, and wait for real time."""
+COMPUTE_FOR_LONG = (
+    "disasters/test_disasters.py",
+    "dnszones/test_changes_split_to_limits.py",
+    "kube/test_following.py",
+    "model/test_codec.py::test_everything_survives",
+    "planner/placement/test_repack.py",
+    "simulation/replicated/",
+    "simulation/test_scenarios.py",
+    "simulation/test_seeds.py::test_what_once_failed_holds",
+)
+QUICK = (
+    "docs/test_pages.py::test_every_",
+    f"{_SCENARIO}[region-loss]",
+    "simulation/test_oracles_bite.py::test_every_invariant_is_seen_to_bite",
+)
+"""Exceptions from the entries above."""
+ENTRIES = {
+    **dict.fromkeys(LONG, Suite.LONG),
+    **dict.fromkeys((*LABS, *COMPUTE_FOR_LONG), Suite.SLOW),
+    **dict.fromkeys(QUICK, Suite.QUICK),
+}
+
+
+def suite_of(nodeid: str, *, needs_server: bool) -> Suite:
+    """A test that needs a real server is never quick."""
+    name = nodeid.removeprefix("tests/")
+    entry = max((entry for entry in ENTRIES if name.startswith(entry)), key=len, default="")
+    suite = ENTRIES.get(entry, Suite.QUICK)
+    return Suite.SLOW if needs_server and suite is Suite.QUICK else suite
