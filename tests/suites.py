@@ -54,11 +54,16 @@ LABS = (
 )
 """These start labs or servers of their own, and wait for real time."""
 COMPUTE_FOR_LONG = (
+    "controller/test_interrupted_runs.py",
     "disasters/test_disasters.py",
     "dnszones/test_changes_split_to_limits.py",
+    "dnszones/test_selftest.py",
     "kube/test_following.py",
     "model/test_codec.py::test_everything_survives",
+    "planner/placement/test_properties.py",
     "planner/placement/test_repack.py",
+    "planner/whole/test_properties.py",
+    "quality/",
     "simulation/replicated/",
     "simulation/test_scenarios.py",
     "simulation/test_seeds.py::test_what_once_failed_holds",

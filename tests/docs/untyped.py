@@ -31,7 +31,8 @@ RUN_ELSEWHERE = {
         "failover uninstall --with-data",
         "failover store copy backup ~/.local/state/failover",
     ),
-    "CI itself runs it.": ("make install", "make check", "make test", "make simulate"),
+    "CI itself runs it.": ("make install", "make check", "make test", "make test-all", "make simulate"),
+    "It runs the tests that do not fit into CI.": ("make test-long",),
     "tests/real/test_installation.py types it, on real clusters and with addresses of this machine.": (
         "failover rbac --fence --cluster eu-west-a1 | kubectl --context eu-west-a1 apply -f -",
         "kubectl --context eu-west-a1 config view --minify --flatten --raw > eu-west-a1.yaml",

@@ -1,9 +1,10 @@
-"""What starts a lab or a server has its own lane of `make test`, wherever somebody adds it."""
+"""What starts a lab or a server has its own lane in every suite, wherever somebody adds it."""
 
 import re
 from pathlib import Path
 
-from tests import lanes
+from tests import lanes, suites
+from tests.suites import Suite, suite_of
 
 TESTS = Path(__file__).parents[1]
 STARTS = re.compile(r"support\.shop|lab\.processes|tests\.servers|bind_pair|bind_tier|kubernetes_tier")
@@ -32,3 +33,18 @@ def test_what_begins_first_exists() -> None:
         if name.startswith("tests/"):
             assert (TESTS.parent / name).exists(), f"{name}: tell lanes.py where it is now"
     assert all(list(TESTS.rglob(name)) for name in lanes.ALONE_FILES), "tell lanes.py where they are now"
+
+
+def test_the_longest_entry_decides_the_suite_and_a_server_is_never_quick() -> None:
+    assert suite_of("tests/health/test_a.py::test_x", needs_server=False) is Suite.QUICK
+    assert suite_of("tests/health/test_a.py::test_x", needs_server=True) is Suite.SLOW
+    assert suite_of("tests/install/test_a.py::test_x", needs_server=True) is Suite.LONG
+    assert suite_of("tests/docs/test_pages.py::test_planned_drain", needs_server=False) is Suite.SLOW
+    assert suite_of("tests/docs/test_pages.py::test_every_line", needs_server=False) is Suite.QUICK
+
+
+def test_the_entries_of_the_suites_exist() -> None:
+    for entry in suites.ENTRIES:
+        path, _, test = entry.partition("::")
+        assert (TESTS / path).exists(), f"{entry}: tell suites.py where it is now"
+        assert not test or f"def {test.partition('[')[0]}" in (TESTS / path).read_text(), entry
