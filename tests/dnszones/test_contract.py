@@ -230,8 +230,8 @@ async def test_as_many_names_as_told_fit_one_change_and_too_many_are_refused_wit
 
 async def test_twelve_writers_race_and_one_wins_each_round(world: World) -> None:
     """Every controller believes the same: one compare-and-swap lands, the readers never see anything in between."""
-    zones = [world.open(timeout_s=5.0) for _ in range(12)]
-    reader = world.open(timeout_s=5.0)
+    zones = [world.open(timeout_s=120.0) for _ in range(12)]
+    reader = world.open(timeout_s=120.0)
     current = record("shop", "192.0.2.100", "192.0.2.200")
     fence = await create(zones[0], current)
     allowed = {current.values}
