@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
+from failover.policy.path_lists import files_of
 from failover.store.reader import open_reader
 from failover.store.schema import CONFINEMENT_FILE
 
@@ -114,5 +115,10 @@ def actor() -> str:
 
 
 def own_kubeconfig(option: str) -> str:
-    """The person's own kubeconfig, as kubectl finds it."""
-    return option or os.environ.get("KUBECONFIG", "") or str(Path.home() / ".kube" / "config")
+    """The person's own kubeconfig, as kubectl finds it. In a list, empty entries and empty files count for nothing."""
+    text = option or os.environ.get("KUBECONFIG", "").strip(":") or str(Path.home() / ".kube" / "config")
+    if ":" not in text:
+        return text
+    names = [name for one in files_of(text) for name in ([one] if Path(one).is_file() else one.split(":"))]
+    paths = [Path(name).expanduser().absolute() for name in names if name]
+    return ":".join(str(path) for path in paths if path.is_file() and path.stat().st_size) or text

@@ -2,9 +2,10 @@
 
 import asyncio
 import secrets
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any, TypeVar
 
 from failover.controller.clock import SystemClock
@@ -13,7 +14,7 @@ from failover.dnszones import open_zone
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.steering.memory import memory_key
 from failover.execution.guards.permits import grant_scratch
-from failover.model.errors import Conflict, FencedOff, OutcomeUnknown, Refused
+from failover.model.errors import Conflict, FencedOff, OutcomeUnknown, Refused, Throttled
 from failover.model.ids import ClusterName, Epoch
 from failover.model.members import Routing
 from failover.model.permit import Permit
@@ -31,10 +32,19 @@ WEIGHTS = (200, 1)
 """Nearly every answer shows the member that goes off."""
 TTL_S = 1
 REMOVALS_MAX = 5
+THROTTLED_MAX = 5
 
 
 class Displaced(FencedOff):
     """Another selftest has begun. The newer one takes the scratch names, because it cannot tell an older one from a crash."""
+
+
+async def _patiently(request: Callable[[], Awaitable[T]]) -> T:
+    """Repeats a throttled request, which has changed nothing. The adapter's budget makes the pause."""
+    for _ in range(THROTTLED_MAX):
+        with suppress(Throttled):
+            return await request()
+    return await request()
 
 
 class ScratchZone:
@@ -85,12 +95,12 @@ class ScratchZone:
             (one.name, RecordType.STEERED if one.name in self._steered else RecordType.A)
             for one in record_sets
         ]
-        return self._ours(await (by or self.zone).read(keys, [SCRATCH]), keys)
+        return self._ours(await _patiently(lambda: (by or self.zone).read(keys, [SCRATCH])), keys)
 
     async def read_as_owner(self) -> tuple[RecordSet, FenceRecord]:
         """`members` as addresses, whose change leaves no resting weight behind. Raises Displaced, TargetError."""
         keys = [(self.members.name, RecordType.A)]
-        (held,), fence = self._ours(await self.zone.read(keys, [SCRATCH]), keys)
+        (held,), fence = self._ours(await _patiently(lambda: self.zone.read(keys, [SCRATCH])), keys)
         return held, fence
 
     def _ours(
@@ -132,8 +142,8 @@ class ScratchZone:
             fence_before=before,
             fence_after=after or self.next_fence(),
         )
-        permit = self._permit([new.name for _, new in moves], change.fence_after.epoch)
-        await self._send((by or self.zone).change(permit, change))
+        permit = partial(self._permit, [new.name for _, new in moves], change.fence_after.epoch)
+        await _patiently(lambda: self._send((by or self.zone).change(permit(), change)))
 
     async def remove(self, *, of_others: bool) -> int:
         """Delete the scratch records, and read that none is left. Returns their number. Raises Displaced, TargetError."""
@@ -143,11 +153,11 @@ class ScratchZone:
         keys += [memory_key(name, RecordType.STEERED) for name in self._steered]
         removed = 0
         for _ in range(REMOVALS_MAX):
-            fence = (await self.zone.read([], [SCRATCH])).fence(SCRATCH)
+            fence = (await _patiently(lambda: self.zone.read([], [SCRATCH]))).fence(SCRATCH)
             if fence is not None and fence.holder != self._holder and not of_others:
                 raise Displaced("another selftest has taken the scratch names, and removes them")
             permit = self._permit([name for name, _ in keys], self.epoch)
-            with suppress(Conflict, OutcomeUnknown):
+            with suppress(Conflict, OutcomeUnknown, Throttled):
                 if not (count := await self._send(self.zone.remove_scratch(permit, keys, fence))):
                     return removed
                 removed += count

@@ -36,6 +36,8 @@ class Issuer(ThreadingHTTPServer):
         self.url = f"https://127.0.0.1:{self.server_port}"
         self.refresh_token = secrets.token_urlsafe()
         self.rotates = True
+        self.secret_in = "header"
+        """Where a client with a secret has to send it: "header" or "form"."""
         self.answers: dict[str, tuple[int, Any]] = {}
         self.asked: list[str] = []
         self.awake = Event()
@@ -59,7 +61,7 @@ class Issuer(ThreadingHTTPServer):
             "refresh-token": self.refresh_token,
         }
 
-    def answer(self, path: str, form: dict[str, list[str]]) -> tuple[int, Any]:
+    def answer(self, path: str, form: dict[str, list[str]], basic: bool) -> tuple[int, Any]:
         self.asked.append(path)
         self.awake.wait()
         if path in self.answers:
@@ -70,6 +72,10 @@ class Issuer(ThreadingHTTPServer):
         if path == "/keys":
             modulus = _encoded(self._key.public_key().public_numbers().n.to_bytes(256))
             return 200, {"keys": [{"kty": "RSA", "alg": "RS256", "use": "sig", "n": modulus, "e": "AQAB"}]}
+        if basic and "client_secret" in form:
+            return 400, {"error": "invalid_request", "error_description": "one mechanism only"}
+        if basic if self.secret_in == "form" else "client_secret" in form:
+            return 401, {"error": "invalid_client"}
         if form.get("refresh_token") != [self.refresh_token]:
             return 400, {
                 "error": "invalid_grant",
@@ -86,7 +92,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         form = parse_qs(self.rfile.read(int(self.headers.get("Content-Length", 0))).decode())
-        status, body = self.server.answer(self.path, form)
+        status, body = self.server.answer(self.path, form, "Authorization" in self.headers)
         data = json.dumps(body).encode()
         self.send_response(status)
         self.send_header("Content-Type", "application/json")

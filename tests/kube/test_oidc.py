@@ -12,6 +12,7 @@ import pytest
 import trustme
 import yaml
 
+from failover.cli.directories import own_kubeconfig
 from failover.cli.install.files import _self_contained
 from failover.controller.clock import SystemClock
 from failover.kube.connection import oidc
@@ -94,7 +95,29 @@ async def test_new_tokens_go_into_the_file_of_the_user_and_nothing_else_changes(
     assert (first.read_text(), file.stat().st_mode & 0o777) == ("current-context: east\n", 0o600)
 
 
-async def test_a_login_without_an_id_token_gets_one(issuer: Issuer, tmp_path: Path) -> None:
+async def test_a_new_refresh_token_is_saved_even_without_an_id_token(issuer: Issuer, tmp_path: Path) -> None:
+    issuer.answers["/token"] = (200, {"access_token": "x", "refresh_token": "rotated"})
+    file = write(tmp_path, issuer.login(EXPIRED))
+    with pytest.raises(LocalFault, match="no id_token"):
+        await sent(file)
+    assert saved(file)["refresh-token"] == "rotated"
+
+
+@pytest.mark.parametrize("listed", [":config", "config:", "first::config", "empty:missing:first:config:"])
+async def test_empty_entries_of_the_variable_count_for_nothing(
+    issuer: Issuer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, listed: str
+) -> None:
+    file = write(tmp_path, issuer.login(240))
+    (tmp_path / "first").write_text("current-context: east\n")
+    (tmp_path / "empty").touch()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("KUBECONFIG", listed)
+    assert await sent(own_kubeconfig("")) == saved(file)["id-token"]
+
+
+@pytest.mark.parametrize("secret_in", ["header", "form"])
+async def test_a_login_without_an_id_token_gets_one(issuer: Issuer, tmp_path: Path, secret_in: str) -> None:
+    issuer.secret_in = secret_in
     login = issuer.login(EXPIRED) | {"id-token": "", "client-secret": "hush"}
     file = write(tmp_path, login)
     token = await sent(file)
@@ -158,8 +181,9 @@ async def test_an_untrusted_token_endpoint_gets_no_request(issuer: Issuer, tmp_p
         ({}, {DISCOVERY: (200, {})}, "has no token_endpoint"),
         ({}, {DISCOVERY: (200, {"token_endpoint": "http://127.0.0.1:1"})}, "not an https address"),
         ({}, {"/token": (400, {"error": "invalid_request"})}, "(invalid_request)"),
-        ({}, {"/token": (200, {"access_token": "x"})}, "has no id_token"),
-        ({}, {"/token": (503, {})}, "without a token"),
+        ({}, {"/token": (200, {"access_token": "x"})}, "with no id_token"),
+        ({}, {"/token": (503, "<html>")}, "answers 503"),
+        ({"client-secret": "old"}, {"/token": (401, {"error": "invalid_client"})}, "check client-id"),
     ],
 )
 async def test_a_failure_names_its_cause(

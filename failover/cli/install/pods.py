@@ -175,14 +175,14 @@ def _run(pods: Mapping[Site, Data], timeout_s: float) -> dict[Site, str]:
 
     with ExitStack() as stack:
         for site, pod in pods.items():
-            stack.callback(_clear, site)
+            stack.callback(delete_check_pods, site)
             site.send("POST", f"{CORE}/pods", pod)
         until(lacking, timeout_s)
     return said
 
 
-def _clear(site: Site) -> None:
-    """Also those that a killed command has left."""
+def delete_check_pods(site: Site) -> None:
+    """Deletes the pods of a check, also those that a killed command has left."""
     with suppress(TargetError):
         for pod in site.items(f"{CORE}/pods?{OURS},{PART_LABEL}%3Dcheck"):
             site.delete(f"{CORE}/pods/{pod['metadata']['name']}")

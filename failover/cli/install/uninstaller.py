@@ -7,6 +7,7 @@ from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.lock import locked
+from failover.cli.install.pods import delete_check_pods
 from failover.cli.install.record import Record, forget_context, read_record, uninstalling, write_record
 from failover.cli.install.site import CORE, WORKLOADS, Site
 from failover.cli.install.waiting import until
@@ -91,6 +92,7 @@ def _confirm(
 
 def _remove(sites: Sequence[Site], *, with_data: bool) -> None:
     for site in sites:
+        delete_check_pods(site)
         if site.release is not None:
             releases.uninstall(site.kubeconfig, site.context)
     until(

@@ -39,7 +39,7 @@ def oidc_credential(user: Entry, now: float) -> Credential:
             fcntl.flock(file, fcntl.LOCK_EX)  # contexts share a user, and a refresh token may serve only once
             settings = _settings(user)
             if now >= _credential(settings).renew_at:
-                update_auth_provider(user, _refreshed(settings))
+                _renew(user, settings)
             return _credential(_settings(user))
     except OSError as error:
         raise LocalFault(
@@ -66,8 +66,8 @@ def _credential(settings: Entry) -> Credential:
     return Credential(token=token, ends=ends, renew_at=ends - RENEW_AHEAD_S)
 
 
-def _refreshed(settings: Entry) -> dict[str, str]:
-    """The new `id-token` and `refresh-token`."""
+def _renew(user: Entry, settings: Entry) -> None:
+    """Saves a new `id-token` and `refresh-token` in the user's file."""
     for key in ("refresh-token", "idp-issuer-url", "client-id"):
         if not settings.text(key):
             raise LocalFault(f"{settings} has no valid id-token, and no {key} to get one; log in again")
@@ -79,13 +79,15 @@ def _refreshed(settings: Entry) -> dict[str, str]:
         "idp-issuer-url": issuer,
         f"{AUTHORITY}-data": base64.b64encode(_trusted(settings).encode()).decode(),
     }
-    error = _refresh_in_place(config)
-    if error is None and config["id-token"] != EXPIRED:
-        return {key: config[key] for key in ("id-token", "refresh-token") if config[key]}
-    why = _cause(error)
-    for secret in filter(None, map(settings.text, ("refresh-token", "client-secret", "id-token"))):
-        why = why.replace(secret, "…")
-    raise LocalFault(f"{settings}: the id-token cannot be refreshed at {issuer}: {shortened(plain(why))}")
+    error, answer = _refresh(config)
+    tokens = {key: str(answer.get(key.replace("-", "_")) or "") for key in ("id-token", "refresh-token")}
+    if any(tokens.values()):  # a new refresh-token is saved even alone: the old one is spent
+        update_auth_provider(user, {key: token for key, token in tokens.items() if token})
+    if not tokens["id-token"]:
+        why = _refusal(answer) if answer else _cause(error)
+        for secret in filter(None, map(settings.text, ("refresh-token", "client-secret", "id-token"))):
+            why = why.replace(secret, "…")
+        raise LocalFault(f"{settings}: the id-token cannot be refreshed at {issuer}: {shortened(plain(why))}")
 
 
 def _trusted(settings: Entry) -> str:
@@ -106,42 +108,52 @@ def _trusted(settings: Entry) -> str:
         raise LocalFault(f"{settings}: {AUTHORITY} is needed to verify the issuer: {error}") from None
 
 
-def _refresh_in_place(config: Mapping[str, str]) -> BaseException | None:
-    """Let the client put new tokens into `config`; returns its error. It has no deadline, so it gets a thread that may be left."""
+def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str, Any]]:
+    """The client's error, and the token endpoint's answer with its `status`. The client has no deadline, so it gets a thread."""
     from kubernetes.client import Configuration
-    from kubernetes.config.kube_config import KubeConfigLoader
+    from kubernetes.config import kube_config
 
+    from failover.kube.connection.oidc_session import TokenSession
+
+    kube_config.OAuth2Session = TokenSession
+    answer: dict[str, Any] = {}
     only: dict[str, Any] = {
         "clusters": [{"name": "only", "cluster": {}}],
         "users": [{"name": "only", "user": {"auth-provider": {"name": "oidc", "config": config}}}],
         "contexts": [{"name": "only", "context": {"cluster": "only", "user": "only"}}],
     }
-    done = start_thread(lambda: KubeConfigLoader(only, "only").load_and_set(Configuration()))
+
+    def refresh() -> None:
+        TokenSession.answer.set(answer)
+        kube_config.KubeConfigLoader(only, "only").load_and_set(Configuration())
+
     try:
-        return done.exception(TIMEOUT_S)
+        return start_thread(refresh).exception(TIMEOUT_S), answer
     except TimeoutError:
-        return TimeoutError(f"no answer within {TIMEOUT_S:.0f} s")
+        return TimeoutError(f"no answer within {TIMEOUT_S:.0f} s"), {}
+
+
+def _refusal(answer: Mapping[str, Any]) -> str:
+    """Why the token endpoint gave no id-token."""
+    if not answer.get("error"):
+        return f"its token endpoint answers {answer['status']}, with no id_token"
+    said = ": ".join(str(answer[key]) for key in ("error", "error_description") if answer.get(key))
+    if answer["error"] == "invalid_client":
+        return f"it refuses the client ({said}); check client-id and client-secret"
+    return f"it refuses the refresh-token ({said}); log in again"
 
 
 def _cause(error: BaseException | None) -> str:
-    """Why a refresh failed. The client keeps silent about an `invalid_request`."""
-    if error is None:
-        return "it refuses the refresh-token (invalid_request); log in again"
+    """Why the token endpoint was not reached."""
     first = error
-    while earlier := first.__cause__ or first.__context__:
+    while first and (earlier := first.__cause__ or first.__context__):
         first = earlier
     if isinstance(first, ssl.SSLCertVerificationError):
         return f"its certificate is not trusted ({first.verify_message}); name its CA in {AUTHORITY}"
     if isinstance(first, OSError):
         return f"it cannot be reached: {first.strerror or first}"
-    match getattr(error, "error", None):
-        case "insecure_transport":
-            return "its token endpoint is not an https address"
-        case "missing_token":
-            return "its token endpoint answers without a token"
-        case str(code):
-            said = ": ".join(filter(None, (code, str(getattr(error, "description", "")))))
-            return f"it refuses the refresh-token ({said}); log in again"
+    if getattr(error, "error", None) == "insecure_transport":
+        return "its token endpoint is not an https address"
     if status := getattr(error, "status", None):
         return f"it answers {status} for /.well-known/openid-configuration; check idp-issuer-url"
     if isinstance(error, KeyError):
