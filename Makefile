@@ -20,7 +20,7 @@ test test-slow test-long simulate simulate-fresh: export OPENBLAS_NUM_THREADS :=
 .DEFAULT_GOAL := help
 .PHONY: help install image demo federation test test-all test-slow test-long test-servers check bench simulate simulate-fresh crashpoints quality disasters schema kube-servers lock clean
 
-help: ## list the targets
+help: # list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-14s %s\n", $$1, $$2}'
 
 install: $(STAMP) ## create .venv with pinned, hashed packages and the project itself
@@ -47,9 +47,9 @@ federation: $(STAMP) ## one application over many clusters, with kubectl as the 
 test: $(STAMP) ## the quick tests of every package, and one loss in the lab; needs no server and no root
 	$(PYTEST) --suite quick
 
-test-all: test test-slow ## the quick and the slow tests, as CI runs them
+test-all: test test-slow ## also the tests with real servers and labs, as CI runs them
 
-test-slow: test-servers ## tests with real servers, labs, and tests that compute for long
+test-slow: test-servers # tests with real servers, labs, and tests that compute for long
 	$(PYTEST) --suite slow
 
 test-long: test-servers ## what does not fit into CI: installations into clusters, mutants, a long simulated world
@@ -86,7 +86,7 @@ quality: $(STAMP) ## detection quality: false alarms, detection times, gray fail
 disasters: $(STAMP) ## disasters in which more than one thing breaks: what clients lose, and how soon they are served again
 	$(BIN)/python -m tests.disasters --random $(CASES)
 
-kube-servers: $(STAMP) ## build the real Kubernetes servers once into the cache
+kube-servers: $(STAMP) # build the real Kubernetes servers once into the cache
 	$(BIN)/python -m tests.servers.kubernetes.build
 
 schema: $(STAMP) ## write the JSON Schema of the policy documents, and the tables in docs/ that come from the code

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
-from failover.policy.path_lists import files_of
 from failover.store.reader import open_reader
 from failover.store.schema import CONFINEMENT_FILE
 
@@ -116,6 +115,8 @@ def actor() -> str:
 
 def own_kubeconfig(option: str) -> str:
     """The person's own kubeconfig, as kubectl finds it. In a list, empty entries and empty files count for nothing."""
+    from failover.policy.path_lists import files_of
+
     text = option or os.environ.get("KUBECONFIG", "").strip(":") or str(Path.home() / ".kube" / "config")
     if ":" not in text:
         return text

@@ -170,7 +170,7 @@ def test_provider_quotas_are_in_status_and_metrics(
     def able(self: TwinZone) -> ZoneCapabilities:
         return CAPABILITIES["clouddns" if self.name == SECOND else "rfc2136"]
 
-    monkeypatch.setattr("failover.controller.state.observed.HEALTH_EVERY_S", 15.0)
+    monkeypatch.setattr("failover.controller.state.zone_health.HEALTH_EVERY_S", 15.0)
     monkeypatch.setattr(TwinZone, "quotas", quotas)
     monkeypatch.setattr(TwinZone, "capabilities", property(able))
 
