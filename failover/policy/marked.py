@@ -104,16 +104,20 @@ class Marked:
 
     def get(self, *path: str) -> Any:
         """The value at a path of keys, None where there is none."""
-        value = self.data
-        for key in path:
-            value = value.get(key) if isinstance(value, dict) else None
-        return value
+        return value_at(self.data, *path)
 
     def follows(self, path: Path_, *, missing: bool = False) -> bool:
         """The problem at this path only follows from a value that was refused while reading."""
         if missing and path[:-1] in self.partial:
             return True
         return bool(self.holes) and any(path[:length] in self.holes for length in range(len(path) + 1))
+
+
+def value_at(value: Any, *path: str) -> Any:
+    """The value at a path of keys; None where there is none."""
+    for key in path:
+        value = value.get(key) if isinstance(value, dict) else None
+    return value
 
 
 def dotted(path: Path_) -> str:

@@ -13,6 +13,7 @@ from failover.model.reasons import Problem
 from failover.model.text import some
 from failover.policy.manifests.kinds import KINDS, group_of
 from failover.policy.manifests.reading import Written
+from failover.policy.marked import value_at
 
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _METADATA = (
@@ -147,9 +148,8 @@ def _last_applied(data: Fields) -> Fields | None:
 
 def _part(data: Any, *path: str) -> Fields:
     """The mapping at a path; a new, empty one where there is none."""
-    for key in path:
-        data = data.get(key) if isinstance(data, dict) else None
-    return data if isinstance(data, dict) else {}
+    found = value_at(data, *path)
+    return found if isinstance(found, dict) else {}
 
 
 def _entries(data: Any, *path: str) -> list[Fields]:

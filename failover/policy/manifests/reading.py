@@ -10,7 +10,7 @@ from failover.model.reasons import Problem
 from failover.policy.files import FOLDER_BYTES_MAX, Unreadable, read_policy
 from failover.policy.manifests.kinds import GROUPS, group_of
 from failover.policy.manifests.kubectl_yaml import read_documents
-from failover.policy.marked import Marked, Path_, dotted
+from failover.policy.marked import Marked, Path_, dotted, value_at
 from failover.policy.text import odd_space_warning, odd_spaces, with_plain_spaces
 
 OBJECTS_MAX = 1000
@@ -49,10 +49,7 @@ class Written:
 
     def get(self, *path: str) -> Any:
         """The value at a path of keys; None where there is none."""
-        value: Any = self.data
-        for key in path:
-            value = value.get(key) if isinstance(value, dict) else None
-        return value
+        return value_at(self.data, *path)
 
     @property
     def place(self) -> str:

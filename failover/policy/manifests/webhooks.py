@@ -8,6 +8,7 @@ from typing import Any
 from failover.model.deletion import runs_pods
 from failover.model.objects import REGISTRATION_KINDS, ObjectRef, WebhookRole
 from failover.policy.manifests.objects import Read
+from failover.policy.marked import value_at
 
 _REGISTRATIONS = {"mutatingwebhookconfigurations", "validatingwebhookconfigurations", "apiservices"}
 _PATCHES = re.compile(r"webhook[-_]?name|webhook[-_]?configuration|apiservice", re.IGNORECASE)
@@ -37,20 +38,14 @@ def find_webhooks(objects: Objects) -> Webhooks:
     return Webhooks(roles=roles, serves=serves)
 
 
-def _at(value: Any, *path: str) -> Any:
-    for key in path:
-        value = value.get(key) if isinstance(value, dict) else None
-    return value
-
-
 def _list(value: Any, *path: str) -> list[Any]:
-    found = _at(value, *path)
+    found = value_at(value, *path)
     return found if isinstance(found, list) else []
 
 
 def _services(registration: Read) -> Iterator[ObjectRef]:
-    hooks = (_at(one, "clientConfig", "service") for one in _list(registration.data, "webhooks"))
-    for one in (*hooks, _at(registration.data, "spec", "service")):
+    hooks = (value_at(one, "clientConfig", "service") for one in _list(registration.data, "webhooks"))
+    for one in (*hooks, value_at(registration.data, "spec", "service")):
         if isinstance(one, dict):
             yield ObjectRef(
                 group="", kind="Service", namespace=str(one.get("namespace")), name=str(one.get("name"))
@@ -59,12 +54,12 @@ def _services(registration: Read) -> Iterator[ObjectRef]:
 
 def _behind(objects: Objects, service: ObjectRef) -> Iterator[ObjectRef]:
     """The workloads and DaemonSets whose pods a Service selects."""
-    selector = _at(objects[service].data, "spec", "selector") if service in objects else None
+    selector = value_at(objects[service].data, "spec", "selector") if service in objects else None
     if not isinstance(selector, dict) or not selector:
         return
     for ref, read in objects.items():
         if runs_pods(ref) and ref.namespace == service.namespace:
-            labels = _at(read.data, "spec", "template", "metadata", "labels")
+            labels = value_at(read.data, "spec", "template", "metadata", "labels")
             if isinstance(labels, dict) and selector.items() <= labels.items():
                 yield ref
 
@@ -80,15 +75,15 @@ def _helpers(
     for ref, read in objects.items():
         if ref.namespace not in namespaces or not (ref.is_job or ref.is_custom or runs_pods(ref)):
             continue
-        pod = _at(read.data, "spec", "template", "spec")
-        texts = list(_texts(_at(read.data, "spec") if ref.is_custom else pod))
+        pod = value_at(read.data, "spec", "template", "spec")
+        texts = list(_texts(value_at(read.data, "spec") if ref.is_custom else pod))
         words = {word.group() for text in texts for word in _WORD.finditer(text)}
         if ref.is_job and read.hook is not None:
             continue  # the chart has ordered it
         if ref.is_job and words & registered and any(map(_PATCHES.search, texts)):
             found[ref] = WebhookRole.PATCHER
         elif words & secrets or (
-            runs_pods(ref) and (ref.namespace, _at(pod, "serviceAccountName")) in accounts
+            runs_pods(ref) and (ref.namespace, value_at(pod, "serviceAccountName")) in accounts
         ):
             found[ref] = WebhookRole.HELPER
     if secrets and WebhookRole.HELPER not in (role for ref, role in found.items() if ref not in serves):
@@ -109,8 +104,8 @@ def _texts(value: Any) -> Iterator[str]:
 def _unfilled_secrets(objects: Objects, server: Read) -> Iterator[str]:
     """The Secrets that a server mounts, and for which the manifests have no contents."""
     for volume in _list(server.data, "spec", "template", "spec", "volumes"):
-        projected = (_at(one, "secret", "name") for one in _list(volume, "projected", "sources"))
-        for name in (_at(volume, "secret", "secretName"), *projected):
+        projected = (value_at(one, "secret", "name") for one in _list(volume, "projected", "sources"))
+        for name in (value_at(volume, "secret", "secretName"), *projected):
             if isinstance(name, str):
                 known = objects.get(
                     ObjectRef(group="", kind="Secret", namespace=server.ref.namespace, name=name)
@@ -126,12 +121,12 @@ def _patching_accounts(objects: Objects) -> list[tuple[Any, Any]]:
         for ref, read in objects.items()
         if ref.kind == "ClusterRole"
         for rule in _list(read.data, "rules")
-        if _REGISTRATIONS.intersection(_texts(_at(rule, "resources")))
-        and {"update", "patch", "*"}.intersection(_texts(_at(rule, "verbs")))
+        if _REGISTRATIONS.intersection(_texts(value_at(rule, "resources")))
+        and {"update", "patch", "*"}.intersection(_texts(value_at(rule, "verbs")))
     ]
     return [
-        (_at(subject, "namespace"), _at(subject, "name"))
+        (value_at(subject, "namespace"), value_at(subject, "name"))
         for ref, read in objects.items()
-        if ref.kind == "ClusterRoleBinding" and _at(read.data, "roleRef", "name") in roles
+        if ref.kind == "ClusterRoleBinding" and value_at(read.data, "roleRef", "name") in roles
         for subject in _list(read.data, "subjects")
     ]
