@@ -47,7 +47,7 @@ from failover.policy import LoadResult, load
 from failover.rendering import load_rendered
 from failover.status.document import Status
 from failover.store.reader import NoStore, open_reader
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 STATUS_EVERY_S = 1.0
 WRITES_MAX = 3
@@ -177,12 +177,12 @@ class StandaloneCommand:
             if answer.get("run") and self._verb in RUN_VERBS:
                 self.run = str(answer["run"])
                 answer["state"] = await self._finish(controller, RunId(self.run))
-                await _cancel(watching)
+                await cancel_and_wait(*watching)
                 await controller.runner.write_events()
                 await update_status(controller)
             return answer
         finally:
-            await _cancel([keeper, *watching])
+            await cancel_and_wait(keeper, *watching)
             await controller.stop()
 
     async def _take_lease(self, controller: Controller) -> None:
@@ -273,12 +273,6 @@ async def _repeat(controller: Controller, every_s: float, what: Callable[[], Awa
     while True:
         await controller.ports.clock.sleep(every_s)
         await what()
-
-
-async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def update_status(controller: Controller) -> None:

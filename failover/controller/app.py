@@ -49,7 +49,7 @@ from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.policy import Policy
 from failover.model.time import Now
 from failover.status.document import Status
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 ANSWER_S = 0.3
 """For the answer to a detach to leave."""
@@ -192,9 +192,7 @@ class Controller:
 
     async def stop(self) -> None:
         """Stop cleanly: release the lease and leave unfinished runs to the next leader."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         await self.persistence.stop()
         await self.notifications.stop()
         await self.remote.stop()
