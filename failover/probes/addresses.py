@@ -7,16 +7,9 @@ allowed only if the fleet's `probes.allowCidrs` names them.
 import ipaddress
 from collections.abc import Iterable
 
+from failover.model.addresses import DOCUMENTATION
+
 _METADATA = ipaddress.ip_address("fd00:ec2::254")
-
-
-def is_address(text: str) -> bool:
-    """Whether this is an IP address, and no host name."""
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def refusal_of(address: str, allow_cidrs: Iterable[str]) -> str:
@@ -33,13 +26,7 @@ def refusal_of(address: str, allow_cidrs: Iterable[str]) -> str:
         return f"{address} is not a unicast address"
     if not ip.is_global:
         networks = (ipaddress.ip_network(cidr, strict=False) for cidr in allow_cidrs)
-        documentation = any(ip in network for network in _DOCUMENTATION if network.version == ip.version)
-        if not documentation and not any(ip in net for net in networks if net.version == ip.version):
+        documentation = any(ip in network for network in DOCUMENTATION)
+        if not documentation and not any(ip in network for network in networks):
             return f"{address} is a private or loopback address; add it to probes.allowCidrs to probe it"
     return ""
-
-
-_DOCUMENTATION = tuple(
-    ipaddress.ip_network(text)
-    for text in ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32")
-)

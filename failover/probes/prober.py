@@ -12,9 +12,10 @@ from dataclasses import replace
 
 import aiohttp
 
+from failover.model.addresses import is_address
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
-from failover.probes.addresses import is_address, refusal_of
+from failover.probes.addresses import refusal_of
 from failover.probes.classify import DETAIL_MAX, outcome_of_error, outcome_of_readyz, outcome_of_status
 from failover.probes.names import Names
 from failover.probes.tls import context_for

@@ -8,8 +8,8 @@ from ipaddress import ip_address, ip_network
 from failover.kube.connection.responses import MissingRight
 from failover.kube.owner import OwnedCluster, WayIn, sorted_addresses
 from failover.kube.responder import RESPONDER, wait_until_ready
+from failover.model.addresses import is_address
 from failover.model.errors import LocalFault, NotFound
-from failover.probes.addresses import is_address
 from failover.probes.names import Names
 
 RESOLVE_WITHIN_S = 10.0

@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
-from ipaddress import ip_address
 
 import dns.rdatatype
 
@@ -97,12 +96,3 @@ async def _addresses_in(zone: Zone, read: Read, name: str) -> set[str]:
     except TargetError:
         return set()
     return {value for item in state.record_sets if item.record_type in ADDRESSES for value in item.values}
-
-
-def is_address(value: str) -> bool:
-    """False for the words that stand for an alias or a routing policy."""
-    try:
-        ip_address(value)
-    except ValueError:
-        return False
-    return True

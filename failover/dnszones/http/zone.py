@@ -20,7 +20,7 @@ from failover.dnszones.http.api_readback import ApiReadBack, Progress
 from failover.dnszones.http.delta import Delta, ProviderObjects, delta_of, keys_of
 from failover.dnszones.http.last_check import LastCheck
 from failover.dnszones.http.listing import Listed, Listing, obstacles_of, routing_records
-from failover.dnszones.http.live_check import ADDRESSES, check_zone, is_address
+from failover.dnszones.http.live_check import ADDRESSES, check_zone
 from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints, hints_of
 from failover.dnszones.http.provider_records import (
     Key,
@@ -37,6 +37,7 @@ from failover.dnszones.steering.members import Steering
 from failover.dnszones.steering.memory import memory_key
 from failover.dnszones.steering.routing_records import Checks, RoutingRecord
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type
+from failover.model.addresses import is_address
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Throttled, Unavailable
 from failover.model.fences import UNREADABLE_OWNER
 from failover.model.ids import ApplicationName

@@ -6,6 +6,7 @@ import ipaddress
 from collections import Counter
 from collections.abc import Iterator
 
+from failover.model.addresses import DOCUMENTATION
 from failover.model.policy import Timing
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, timing_of
@@ -148,17 +149,9 @@ def _may_probe(address: str, allowed: list[ipaddress.IPv4Network | ipaddress.IPv
         return ""
     if ip.is_link_local or ip.is_multicast or ip.is_unspecified:
         return f"{address} is no address that clients reach a cluster by"
-    documentation = any(ip in net for net in _DOCUMENTATION if net.version == ip.version)
-    named = any(ip in net for net in allowed if net.version == ip.version)
-    if (ip.is_private or ip.is_loopback) and not documentation and not named:
+    if (ip.is_private or ip.is_loopback) and not any(ip in net for net in (*DOCUMENTATION, *allowed)):
         return f"{address} is private or loopback; name its range in spec.probes.allowCidrs if probes may go there"
     return ""
-
-
-_DOCUMENTATION = tuple(
-    ipaddress.ip_network(text)
-    for text in ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32")
-)
 
 
 def _timing(item: Parsed, timing: Timing) -> Iterator[Problem]:
