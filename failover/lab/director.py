@@ -57,7 +57,6 @@ class Director:
         self._shown_entries = 0
         self._journal: list[JournalEntry] = []
         self._fault_at: float | None = None
-        self._kills = 0
         self._reader: StoreReader | None = None
 
     # -- timeline ------------------------------------------------------------------------------------------------------
@@ -229,7 +228,6 @@ class Director:
 
     def _kill_controller(self, _: Any) -> None:
         self.say("the controller is killed (SIGKILL)")
-        self._kills += 1
         self.lab.kill("controller")
 
     def _start_controller(self, _: Any) -> None:

@@ -372,17 +372,13 @@ class Context:
         return found
 
     def guard_context(
-        self,
-        judgement: Judgement | None = None,
-        *,
-        policy: Policy | None = None,
-        readiness: ReadinessReading = NO_READING,
+        self, judgement: Judgement | None = None, *, readiness: ReadinessReading = NO_READING
     ) -> GuardContext:
         """Everything that the guards need, as of now."""
         now = self.now()
         pause = self.operator_state.pause
         return GuardContext(
-            policy=policy or self.policy,
+            policy=self.policy,
             judgement=judgement or self.judgement,
             now=now,
             epoch=self.leadership.epoch,

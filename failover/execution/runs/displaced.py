@@ -322,20 +322,16 @@ def _use_up(
                 lost -= used
 
 
-def added_by(
-    run: Run, application: ApplicationName, *, found_there: bool = False
-) -> dict[tuple[ClusterName, WorkloadRef], Surplus]:
+def added_by(run: Run, application: ApplicationName) -> dict[tuple[ClusterName, WorkloadRef], Surplus]:
     """Replicas that a run added for an application, by cluster and workload.
 
     Counted from the replicas that ran there, whatever was changed: an autoscaler's minimum may have been far below them.
-    `found_there`: also those that it wanted to add and found there, because they had been prepared.
     """
     rows, found = _rows(run, application), dict[tuple[ClusterName, WorkloadRef], Surplus]()
     for step in run.plan.steps:
         if not isinstance(step, ScaleStep) or step.owner is not None or step.after <= step.before:
             continue
-        there = found_there and run.steps[step.id].state is StepState.DONE
-        if step.application != application or not (there or landed(run, step.id)):
+        if step.application != application or not landed(run, step.id):
             continue
         key = (step.cluster, step.workload)
         ran = rows[key].before if key in rows else step.before

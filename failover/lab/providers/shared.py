@@ -121,20 +121,13 @@ def region_distance(region: str, asker_region: str) -> tuple[int, str]:
 class ZoneServers:
     """The authoritative name servers of a stand-in's zone. Each serves a new version `lag_s` after it is published."""
 
-    def __init__(
-        self,
-        apex: str,
-        *,
-        ports: Iterable[int] = (0, 0),
-        lag_s: float = 0.0,
-        address: str = "127.0.0.1",
-    ) -> None:
+    def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0), lag_s: float = 0.0) -> None:
         self.apex = apex
         self.lag_s = lag_s
         ports = tuple(ports)
         names = tuple(f"ns{number + 1}" for number in range(len(ports)))
-        self._base = empty_zone(apex, name_servers=names, address=address)
-        self.servers = [NameServer([self._base], address=address, port=port) for port in ports]
+        self._base = empty_zone(apex, name_servers=names, address="127.0.0.1")
+        self.servers = [NameServer([self._base], address="127.0.0.1", port=port) for port in ports]
         self._serial = 1
 
     @property

@@ -34,7 +34,7 @@ class Plan:
     order: Floats | None = None
 
 
-def strategy_weights(state: State, sharpness: float = DEAREST) -> Floats:
+def strategy_weights(state: State) -> Floats:
     """[P]: each row's weight by its demand's strategy, before shadow prices."""
     prepared = state.prepared
     weight = prepared.weight.astype(np.float64)
@@ -49,9 +49,7 @@ def strategy_weights(state: State, sharpness: float = DEAREST) -> Floats:
     if (strategy == COST).any():
         rows = np.flatnonzero(strategy == COST)
         dear = dearness(prepared, row_costs(prepared, rows), rows)
-        weight[rows] = np.where(
-            weight[rows] > 0, np.exp(-np.minimum(sharpness * dear, 2 * EXPONENT_MAX)), 0.0
-        )
+        weight[rows] = np.where(weight[rows] > 0, np.exp(-np.minimum(DEAREST * dear, 2 * EXPONENT_MAX)), 0.0)
     return weight
 
 
