@@ -10,6 +10,7 @@ from failover.cli import exit_codes, render
 from failover.cli.app import (
     MOVE,
     Applications,
+    DomainArgument,
     Output,
     Overrides,
     Policies,
@@ -41,12 +42,7 @@ Moves = Annotated[
 
 @app.command(rich_help_panel=MOVE)
 def plan(
-    domain: Annotated[
-        str,
-        typer.Argument(
-            metavar="DOMAIN", help="A provider, region, datacenter or cluster; region/NAME where ambiguous."
-        ),
-    ] = "",
+    domain: DomainArgument = "",
     of_run: Annotated[
         str,
         typer.Option(
