@@ -5,7 +5,7 @@ partly: it raises FencedOff or Conflict if nothing was changed, and OutcomeUnkno
 trustworthy answer came.
 """
 
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
 from failover.model.changes import ObjectChange, RaiseFence, ScaleChange
@@ -294,10 +294,6 @@ class Store(Protocol):
 
     async def leader(self) -> Lease | None:
         """The row as it stands, expired or not."""
-        ...
-
-    def watch(self, *, after: int) -> AsyncIterator[JournalEntry]:
-        """New journal entries as they come."""
         ...
 
     async def close(self) -> None: ...

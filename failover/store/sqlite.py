@@ -7,7 +7,7 @@ can take over from a controller that is gone.
 import asyncio
 import os
 import sqlite3
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -34,7 +34,6 @@ from failover.store.schema import FILE_NAME
 
 T = TypeVar("T")
 BUSY_TIMEOUT_MS = 3000
-WATCH_EVERY_S = 0.5
 ALL = 2**62
 
 
@@ -65,7 +64,6 @@ class SQLiteStore:
         self._reading = ThreadPoolExecutor(max_workers=1, thread_name_prefix="store-read")
         self._writer: sqlite3.Connection | None = None
         self._reader: sqlite3.Connection | None = None
-        self._appended = asyncio.Event()
         self._reserve = DiskReserve(path.parent, reserve_bytes)
         self._file: os.stat_result | None = None
         self.install_id = ""
@@ -172,9 +170,7 @@ class SQLiteStore:
                 insert_lines(database, lines)
             return written
 
-        result = await self._write(write)
-        self._appended.set()
-        return result
+        return await self._write(write)
 
     async def entries(
         self, *, after: int = 0, run: str | None = None, limit: int = ALL
@@ -196,19 +192,6 @@ class SQLiteStore:
         """The first fault in the whole hash chain, or at an anchor that was noted elsewhere (`failover audit verify`)."""
         lines = await self.lines()
         return verify(lines, first_previous=genesis(self.install_id)) or verify_anchors(lines, anchors)
-
-    async def watch(self, *, after: int) -> AsyncIterator[JournalEntry]:
-        """New entries as they are appended, also by other processes."""
-        while True:
-            self._appended.clear()
-            for entry in await self.entries(after=after):
-                after = entry.sequence
-                yield entry
-            try:
-                async with asyncio.timeout(WATCH_EVERY_S):
-                    await self._appended.wait()
-            except TimeoutError:
-                continue
 
     # -- leadership ----------------------------------------------------------------------------------------------------
 

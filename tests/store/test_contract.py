@@ -170,26 +170,6 @@ async def test_a_wall_clock_that_jumps_neither_shortens_nor_lengthens_a_lease(pl
     assert (await lead(store, "beta")).epoch == 2
 
 
-async def test_watching_tells_what_is_there_and_what_comes(place: Place) -> None:
-    store = await place.store()
-    lease = await lead(store)
-    await store.append_batch(lease.epoch, [("", said("one")), ("", said("two"))])
-    seen = []
-
-    async def watch() -> None:
-        async for entry in store.watch(after=1):
-            seen.append(entry.entry.verb)
-            if len(seen) == 2:
-                return
-
-    task = asyncio.ensure_future(watch())
-    await asyncio.sleep(0)
-    await store.append_batch(lease.epoch, [("", said("three"))])
-    async with asyncio.timeout(5):
-        await task
-    assert seen == ["two", "three"]
-
-
 async def test_a_closed_store_says_so(place: Place) -> None:
     store = await place.store()
     await store.close()

@@ -2,8 +2,7 @@
 unsynced writes.
 """
 
-import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from failover.execution.runs.hash_chain import (
@@ -58,7 +57,6 @@ class StoreDisk:
     torn: tuple[JournalEntry, ...] = ()
     torn_mono: float = 0.0
     install_id: str = "twin"
-    appended: asyncio.Event = field(default_factory=asyncio.Event)
     _synced: "StoreDisk | None" = None
 
     def take(self, size: int) -> None:
@@ -74,7 +72,6 @@ class StoreDisk:
         if not self.lying:
             self._synced = None
         self.torn = ()
-        self.appended.set()
 
     def about_to_write(self) -> None:
         """Copy the durable contents before the first write that a lying disk will lose."""
@@ -247,14 +244,6 @@ class TwinStore:
     async def leader(self) -> Lease | None:
         self._check_open()
         return _copy(self._disk.lease)
-
-    async def watch(self, *, after: int) -> AsyncIterator[JournalEntry]:
-        while True:
-            self._disk.appended.clear()
-            for line in self._disk.journal[after:]:
-                after = line.sequence
-                yield line
-            await self._disk.appended.wait()
 
     async def close(self) -> None:
         self._closed = True

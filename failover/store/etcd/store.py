@@ -7,7 +7,7 @@ a whole lease.
 import asyncio
 import json
 import secrets
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -94,13 +94,6 @@ class EtcdStore:
         return verify(lines, first_previous=genesis((await self._copy.standing())[0])) or verify_anchors(
             lines, anchors
         )
-
-    async def watch(self, *, after: int) -> AsyncIterator[JournalEntry]:
-        while True:
-            for entry in await self.entries(after=after):
-                after = entry.sequence
-                yield entry
-            await asyncio.sleep(FOLLOW_EVERY_S)
 
     # -- writing -------------------------------------------------------------------------------------------------------
 
