@@ -11,7 +11,7 @@ from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName, RecordSet, ZoneState
 from failover.model.time import Now
-from failover.model.verdict import Judgement, Verdict
+from failover.model.verdict import Judgement
 
 VANTAGE = "vantage/"
 """How the target of a cordon names a vantage."""
@@ -192,9 +192,3 @@ class Snapshot:
     """What a removal would take from other applications."""
     jobs: tuple[tuple[ClusterName, OwnedObject], ...] = ()
     """For a deploy: the ledger's Jobs, also of clusters that have left the placement."""
-
-    def inventory(self, cluster: ClusterName) -> ClusterInventory | None:
-        return next((item for item in self.inventories if item.cluster == cluster), None)
-
-    def verdict(self, cluster: ClusterName) -> Verdict | None:
-        return self.judgement.of_cluster(cluster)

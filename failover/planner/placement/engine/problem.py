@@ -182,16 +182,6 @@ class Shed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Placed:
-    """One demand at one site: replicas before and after."""
-
-    demand: str
-    site: str
-    before: int
-    after: int
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Why:
     """Why a demand got its number of replicas at a site. `rule`: the rule that decided, kebab-case. `sentence`: for
     people. `would_change`: what would give another answer; empty if nothing in the problem would.

@@ -1,13 +1,13 @@
 """The engine's answer: replicas by demand and site, those without a place, those shed, and reasons on request."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Prepared
-from failover.planner.placement.engine.problem import Finding, Placed, Shed, Why
+from failover.planner.placement.engine.problem import Finding, Shed, Why
 from failover.planner.placement.engine.reasons import Binding, Codes, Reasons
 from failover.planner.placement.engine.shed import Given, as_sheds
 from failover.planner.placement.engine.shortfalls import shortfalls
@@ -58,24 +58,6 @@ class Placement:
             for site, number in zip(self.prepared.site[rows].tolist(), held.tolist(), strict=True)
             if number
         }
-
-    def changes(self) -> Iterator[Placed]:
-        """Every (demand, site) pair whose number changes, by demand in the order of the problem, then by site."""
-        prepared, state = self.prepared, self.state
-        changed: dict[int, list[Placed]] = {}
-        for row in np.flatnonzero(state.held != prepared.current).tolist():
-            demand = int(prepared.demand[row])
-            changed.setdefault(demand, []).append(
-                Placed(
-                    demand=prepared.demands[demand].key,
-                    site=prepared.sites[prepared.site[row]].name,
-                    before=int(prepared.current[row]),
-                    after=int(state.held[row]),
-                )
-            )
-        for asked in prepared.problem.demands:
-            rows = changed.get(prepared.demand_index[asked.key], [])
-            yield from sorted(rows, key=lambda placed: placed.site)
 
     def rules(self) -> Codes:
         """[P]: for every row the rule that decided (an index of `reasons.RULES`)."""
