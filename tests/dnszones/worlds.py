@@ -25,7 +25,6 @@ from failover.dnszones import open_zone
 from failover.dnszones.rfc2136.zone import RFC2136Zone
 from failover.lab.nameserver import Faults, NameServer, empty_zone, new_key
 from failover.lab.providers.clouddns import CloudDNSFake
-from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.service_account import Account
 from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
 from failover.lab.simulation.simulated_ports import SimZonePort
@@ -42,6 +41,7 @@ from failover.model.zones import NameServer as Server
 from failover.model.zones import Zone
 from tests.servers.bind import BindPair
 from tests.servers.pairs import Pair
+from tests.support.providers import Route53Console
 
 APEX = "example.test"
 ZONE = ZoneName("example-test")
@@ -265,7 +265,7 @@ class ProviderWorld:
 
     zone: Zone
 
-    def __init__(self, fake: Route53Fake | CloudDNSFake) -> None:
+    def __init__(self, fake: Route53Console | CloudDNSFake) -> None:
         self.fake = fake
         self._opened: list[DNSZone] = []
 
@@ -296,10 +296,10 @@ class ProviderWorld:
 
 
 class Route53World(ProviderWorld):
-    fake: Route53Fake
+    fake: Route53Console
 
     def __init__(self, directory: Path, **told: Any) -> None:
-        super().__init__(Route53Fake(APEX, **{"rate": 2000.0, "burst": 2000.0, **told}))
+        super().__init__(Route53Console(APEX, **{"rate": 2000.0, "burst": 2000.0, **told}))
         self._directory = directory
 
     def _entry(self, servers: tuple[Server, ...]) -> Zone:

@@ -9,8 +9,8 @@ import botocore.config
 import dns.asyncquery
 import dns.message
 
-from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.standin import StandIn
+from tests.support.providers import Route53Console
 
 APEX = "example.test."
 SHOP = f"shop.{APEX}"
@@ -20,7 +20,7 @@ Row = dict[str, Any]
 class Route53Api:
     """boto3 at a stand-in, without blocking the loop that serves it."""
 
-    def __init__(self, fake: Route53Fake) -> None:
+    def __init__(self, fake: Route53Console) -> None:
         self.fake = fake
         (key, secret), *_ = fake.keys.items()
         self._client = boto3.client(

@@ -9,8 +9,8 @@ import google.auth.crypt
 import google.auth.jwt
 import pytest
 
-from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.service_account import Account
+from tests.support.providers import CloudDNSConsole
 
 from .stand_ins import APEX, SHOP, Row, answered
 
@@ -23,7 +23,7 @@ GEO = {
 class Api:
     """The REST API of a stand-in's zone."""
 
-    def __init__(self, fake: CloudDNSFake, session: aiohttp.ClientSession) -> None:
+    def __init__(self, fake: CloudDNSConsole, session: aiohttp.ClientSession) -> None:
         self.fake, self._session = fake, session
 
     async def call(self, path: str = "", body: Row | None = None) -> Row:
@@ -44,7 +44,7 @@ def account() -> Account:
 
 @pytest.fixture
 async def api(account: Account) -> AsyncIterator[Api]:
-    fake = CloudDNSFake(APEX, rate=2000.0, burst=2000.0, account=account)
+    fake = CloudDNSConsole(APEX, rate=2000.0, burst=2000.0, account=account)
     await fake.start()
     url, now = f"{fake.endpoint}/token", int(time.time())
     document = account.document(fake.project, url)

@@ -13,9 +13,9 @@ from failover.lab.faults import FAULTS
 from failover.lab.play import dns_of
 from failover.lab.providers.alias_targets import LoadBalancer
 from failover.lab.providers.checkers import Checkers, passes, probed_address
-from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.route53_checks import HealthCheck
 from failover.lab.scenario import ScenarioError
+from tests.support.providers import Route53Console
 
 STATUS = {"line": b"HTTP/1.1 200 OK"}
 
@@ -86,7 +86,7 @@ def test_only_an_enabled_check_of_a_loopback_address_is_run(
 
 @pytest.mark.parametrize("healthy", [True, False])
 async def test_a_check_that_is_not_run_keeps_its_state(healthy: bool) -> None:
-    fake = Route53Fake("example.test")
+    fake = Route53Console("example.test")
     number = fake.put_check({"HealthCheckConfig": {"Type": "RECOVERY_CONTROL", "FailureThreshold": 1}})
     fake.set_health(number, healthy=healthy)
     await Checkers(fake).round()
@@ -104,7 +104,7 @@ async def test_a_check_by_host_name_asks_the_load_balancer_of_the_table(endpoint
 async def test_three_failures_in_a_row_take_a_record_out_of_the_answers_and_three_successes_bring_it_back(
     endpoint: asyncio.Server,
 ) -> None:
-    fake = Route53Fake("example.test")
+    fake = Route53Console("example.test")
     await fake.start()
     fake.checks["one"] = check(endpoint.sockets[0].getsockname()[1])
     fake.set_weighted("shop.example.test.", "A", 5, {"192.0.2.1": 100, "192.0.2.2": 100})
@@ -119,7 +119,7 @@ async def test_three_failures_in_a_row_take_a_record_out_of_the_answers_and_thre
     await fake.stop()
 
 
-def answers_of(fake: Route53Fake) -> set[str]:
+def answers_of(fake: Route53Console) -> set[str]:
     """Every address that the first name server gives."""
     content = fake.name_servers.servers[0].content("example.test")
     (records,) = [

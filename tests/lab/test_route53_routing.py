@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from failover.lab.providers.route53 import Route53Fake
+from tests.support.providers import Route53Console
 
 from .stand_ins import APEX, SHOP, Route53Api, Row, answered, ask, counted
 
@@ -17,7 +17,7 @@ CIDR = {"CollectionId": "00000000-0000-4000-8000-000000000001", "LocationName": 
 
 @pytest.fixture
 async def api() -> AsyncIterator[Route53Api]:
-    fake = Route53Fake(APEX, rate=2000.0, burst=2000.0)
+    fake = Route53Console(APEX, rate=2000.0, burst=2000.0)
     await fake.start()
     for region, address in ADDRESSES.items():
         fake.set_load_balancer(host(region), address)

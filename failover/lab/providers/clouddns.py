@@ -111,14 +111,6 @@ class CloudDNSFake(StandIn):
             if (not wanted or name in wanted) and (name != self.apex or kind not in ("NS", "SOA"))
         ]
 
-    def shares(self, name: str, kind: str = "A") -> dict[str, float]:
-        """By value, the share of the answers that contain it, given the present records and their health."""
-        records = self._served().get((name.rstrip(".") + ".", kind))
-        found: dict[str, float] = {}
-        for share, values in records.choices if records else ():
-            found |= {value: found.get(value, 0.0) + share for value in values}
-        return found
-
     def publish(self) -> None:
         """Send the present records to the name servers, with routing and health applied."""
         if not self.faults.frozen:

@@ -5,7 +5,7 @@ import re
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -127,11 +127,8 @@ class Route53Fake(StandIn):
 
     def put(self, *rows: Mapping[str, Any]) -> None:
         """Create or replace record sets in boto3's shape, as their owner would. Raises Invalid."""
-        self._apply_as_owner("UPSERT", rows)
-
-    def remove(self, *rows: Mapping[str, Any]) -> None:
-        """Delete record sets in boto3's shape, as their owner would. Raises Invalid."""
-        self._apply_as_owner("DELETE", rows)
+        self.rrsets = self._after(Batch(changes=tuple(("UPSERT", RRSet.of(row)) for row in rows)))
+        self.publish()
 
     def rows(self, *names: str) -> list[dict[str, Any]]:
         """The record sets of these names, or of all, as boto3 lists them. The zone's own NS and SOA are left out."""
@@ -142,19 +139,6 @@ class Route53Fake(StandIn):
             if (not wanted or one.name in wanted) and (one.name != self.apex or one.kind not in ("NS", "SOA"))
         ]
 
-    def put_check(self, row: Mapping[str, Any]) -> str:
-        """Create or replace a health check in boto3's shape. Returns its id, a new one if the row has none."""
-        number = row.get("Id") or self._free_check_id()
-        self.checks[number] = check = HealthCheck.of({"CallerReference": number, **row, "Id": number})
-        self._references.add(check.reference)
-        self.publish()
-        return check.id
-
-    def set_health(self, check: str, *, healthy: bool) -> None:
-        """Set the result of a health check's probes, or the state of its alarm or routing control."""
-        self.checks[check] = replace(self.checks[check], healthy=healthy)
-        self.publish()
-
     def set_load_balancer(self, host: str, *addresses: str, healthy: bool = True) -> None:
         """Enter a load balancer into the table, in the place of any other spelling of its name."""
         others = {
@@ -162,10 +146,6 @@ class Route53Fake(StandIn):
         }
         self.load_balancers = {**others, host: LoadBalancer(addresses=addresses, healthy=healthy)}
         self.publish()
-
-    def shares(self, name: str, kind: str = "A") -> dict[str, float]:
-        """By set identifier, the share of the answers that the present records and their health give each member."""
-        return self._answers().shares((name.rstrip(".") + ".", kind))
 
     def publish(self) -> None:
         """Send the present records to the name servers, with routing and health checks applied."""
@@ -182,10 +162,6 @@ class Route53Fake(StandIn):
             load_balancers=self.load_balancers,
             asker_region=self.asker_region,
         )
-
-    def _apply_as_owner(self, action: str, rows: Iterable[Mapping[str, Any]]) -> None:
-        self.rrsets = self._after(Batch(changes=tuple((action, RRSet.of(row)) for row in rows)))
-        self.publish()
 
     def _after(self, batch: Batch) -> dict[tuple[str, str, str], RRSet]:
         return batch.applied_to(
