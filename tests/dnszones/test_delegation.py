@@ -43,7 +43,7 @@ async def test_every_address_of_every_name_server_is_found_and_one_that_nobody_r
     resolver: NameServer,
 ) -> None:
     found = await servers_of(zone(resolver, "192.0.2.1", "192.0.2.2"))
-    assert found.servers == {"192.0.2.1", "192.0.2.2"}
+    assert set().union(*found.addresses.values()) == {"192.0.2.1", "192.0.2.2"}
     assert found.problems == ()
     (sentence,) = (await servers_of(zone(resolver, "192.0.2.1"))).problems
     assert "ns2.example.test. is 192.0.2.2, which is not under `authoritative`" in sentence

@@ -276,7 +276,7 @@ async def test_the_parent_is_the_zone_with_the_cut_however_far_above() -> None:
     )
     resolver.set_records("test", "ns1", "A", 60, "127.0.0.2", "127.0.0.3")  # nobody is at the second
     found = await servers_of(zone, port=parent.port)
-    assert found.servers == {"192.0.2.1", "192.0.2.9"}
+    assert set().union(*found.addresses.values()) == {"192.0.2.1", "192.0.2.9"}
     assert any("the parent delegates a.b.test. to ns9.test." in item for item in found.problems)
     await resolver.stop()
     await parent.stop()

@@ -150,7 +150,8 @@ async def test_the_manifest_of_rbac_can_be_applied_again_and_again(tmp_path: Pat
             for item in documents:
                 kind, metadata = kinds[item["apiVersion"], item["kind"]], item["metadata"]
                 inside = f"/namespaces/{metadata['namespace']}" if kind.namespaced else ""
-                path = f"{kind.prefix}{inside}/{kind.plural}/{metadata['name']}?fieldManager={manager}"
+                prefix = f"/{'apis' if kind.group else 'api'}/{kind.api_version}"
+                path = f"{prefix}{inside}/{kind.plural}/{metadata['name']}?fieldManager={manager}"
                 headers = {"Content-Type": "application/apply-patch+yaml"}
                 async with client.patch(path, data=yaml.safe_dump(item), headers=headers) as response:
                     assert response.status in (200, 201), await response.text()

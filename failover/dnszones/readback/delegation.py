@@ -37,11 +37,6 @@ class Delegation:
     problems: tuple[str, ...] = ()
     unknown: str = ""
 
-    @property
-    def servers(self) -> frozenset[str]:
-        """All addresses."""
-        return frozenset[str]().union(*self.addresses.values())
-
 
 async def servers_of(zone: Zone, *, also: Iterable[str] = (), port: int = DNS_PORT) -> Delegation:
     """Ask the parent and the zone, through the policy's resolvers. Empty if the policy names no resolvers.
