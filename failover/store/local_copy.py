@@ -16,7 +16,6 @@ from failover.store.opening import (
     in_store_thread,
     insert_lines,
     install_id_of,
-    select_lines,
     transaction,
 )
 from failover.store.schema import COPY_FILE, COPY_ID, COPY_STATE_KEY, SCHEMA_VERSION, version_of
@@ -65,11 +64,6 @@ class LocalCopy:
     async def standing(self) -> tuple[str, int, str]:
         """(install id, sequence, hash of the last entry); "" and 0 where there is none."""
         return await self.run(lambda database: (install_id_of(database), *_head(database)))
-
-    async def lines(
-        self, after: int, run: str | None, limit: int, convert: Callable[[Line], T]
-    ) -> tuple[T, ...]:
-        return await self.run(lambda database: tuple(map(convert, select_lines(database, after, run, limit))))
 
     async def get(self, key: str) -> tuple[int, str] | None:
         row = await self.run(

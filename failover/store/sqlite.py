@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from failover.execution.runs.hash_chain import ChainFault, Line, genesis, verify, verify_anchors
+from failover.execution.runs.hash_chain import genesis
 from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreUnavailable
 from failover.model.ids import Epoch
 from failover.model.journal import Entry, JournalEntry
@@ -180,18 +180,9 @@ class SQLiteStore:
             lambda: tuple(map(entry_of, select_lines(self._for_reading, after, run, limit)))
         )
 
-    async def lines(self, *, after: int = 0, run: str | None = None, limit: int = ALL) -> tuple[Line, ...]:
-        """The same entries as stored text, for the hash chain."""
-        return await self._read(lambda: tuple(select_lines(self._for_reading, after, run, limit)))
-
     async def head(self) -> tuple[int, str]:
         """(sequence, hash) of the last entry; (0, genesis) for an empty journal. Vantages remember it (I28)."""
         return await self._read(lambda: self._head(self._for_reading))
-
-    async def verify(self, anchors: Sequence[tuple[int, str]] = ()) -> ChainFault | None:
-        """The first fault in the whole hash chain, or at an anchor that was noted elsewhere (`failover audit verify`)."""
-        lines = await self.lines()
-        return verify(lines, first_previous=genesis(self.install_id)) or verify_anchors(lines, anchors)
 
     # -- leadership ----------------------------------------------------------------------------------------------------
 

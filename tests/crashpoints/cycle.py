@@ -22,6 +22,7 @@ from failover.store.reader import NoStore, open_reader
 from failover.store.sqlite import SQLiteStore
 from tests.crashpoints.points import Trace
 from tests.crashpoints.world import CLUSTER, DEPLOYED, PASSING, VICTIM, CrashLab
+from tests.support.hash_chain import chain_fault
 
 WITHIN_S = 180.0
 MORE_A_STRIKE_S = 20.0
@@ -191,7 +192,7 @@ class Cycle:
         async def fault() -> object:
             store = await SQLiteStore.open(self.lab.state, SystemClock())
             try:
-                return await store.verify()
+                return await chain_fault(store)
             finally:
                 await store.close()
 

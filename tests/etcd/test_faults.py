@@ -22,6 +22,7 @@ from failover.store.etcd.store import EtcdStore
 from failover.store.sqlite import SQLiteStore
 from tests.servers.etcd import Etcd, running_etcd
 from tests.store.worlds import lead, said
+from tests.support.hash_chain import chain_fault
 
 Opener = Callable[[EtcdAddress, str], Awaitable[Any]]
 
@@ -61,7 +62,7 @@ async def test_writers_go_on_when_the_leader_of_etcd_is_lost(etcd: Etcd, opened:
     etcd.start(victim)
     other = await opened(address, "two")
     assert await verbs_in(other) == acknowledged
-    assert await other.verify() is None
+    assert await chain_fault(other) is None
 
 
 async def test_every_write_that_lands_without_an_answer_counts_once(etcd: Etcd, opened: Opener) -> None:

@@ -10,6 +10,7 @@ import pytest
 from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreUnavailable
 from failover.model.ids import Epoch
 from tests.store.worlds import Place, lead, said, simulated_place, sqlite_place, twin_place
+from tests.support.hash_chain import chain_fault
 
 
 @pytest.fixture(params=[sqlite_place, twin_place, simulated_place], ids=["sqlite", "twin", "simulated"])
@@ -52,7 +53,7 @@ async def test_entries_are_numbered_without_gaps_linked_and_kept(place: Place) -
     assert await again.entries(run="run-1") == (first[0], third)
     assert await again.entries(limit=1) == (first[0],)
     assert await again.head() == (3, third.hash)
-    assert await again.verify([(2, first[1].hash)]) is None
+    assert await chain_fault(again, [(2, first[1].hash)]) is None
 
 
 async def test_an_empty_batch_changes_nothing(place: Place) -> None:
@@ -201,4 +202,4 @@ async def test_an_append_whose_answer_nobody_takes_lands_whole_or_not_at_all(pla
     lost.cancel()
     await store.append_batch(lease.epoch, [("", said("three"))])
     assert [one.entry.verb for one in await store.entries()] in (["one", "two", "three"], ["three"])
-    assert await store.verify() is None
+    assert await chain_fault(store) is None

@@ -18,6 +18,7 @@ from failover.store.reader import NoStore, open_reader
 from failover.store.schema import FILE_NAME
 from failover.store.sqlite import SQLiteStore
 from tests.store.worlds import HandClock, lead, said
+from tests.support.hash_chain import chain_fault, stored_lines
 
 WAL = f"{FILE_NAME}-wal"
 WAL_HEADER, FRAME_HEADER = 32, 24
@@ -53,7 +54,7 @@ async def written(directory: Path, batches: int, *, keep_log: bool = False) -> W
         store._writer.execute("PRAGMA wal_checkpoint(TRUNCATE)")
     for number in range(batches):
         await store.append_batch(lease.epoch, [("run", said(f"{number}/{part}")) for part in range(BATCH)])
-    found = Written(directory=directory / "kept", lines=await store.lines(), head=await store.head())
+    found = Written(directory=directory / "kept", lines=await stored_lines(store), head=await store.head())
     if keep_log:
         found.directory.mkdir()
         for name in (FILE_NAME, WAL):
@@ -81,8 +82,8 @@ async def outcome(directory: Path, before: Written) -> str:
         return refused(error, directory)
     try:
         try:
-            lines = await store.lines()
-            fault = await store.verify([before.head])
+            lines = await stored_lines(store)
+            fault = await chain_fault(store, [before.head])
         except StoreError as error:
             return refused(error, directory)
         if fault is not None:
@@ -163,11 +164,11 @@ async def test_a_log_that_is_cut_at_every_frame_leaves_whole_batches_and_the_anc
             before.copy(target)
             (target / WAL).write_bytes(log[:cut])
             store = await opened(target)
-            lines = await store.lines()
+            lines = await stored_lines(store)
             assert lines == before.lines[: len(lines)]
             assert len(lines) % BATCH == 0, "a batch is there whole or not at all"
-            assert await store.verify() is None
-            fault = await store.verify([before.head])
+            assert await chain_fault(store) is None
+            fault = await chain_fault(store, [before.head])
             assert (fault is None) == (len(lines) == len(before.lines)), (
                 "the head that was told elsewhere tells"
             )
@@ -224,7 +225,7 @@ async def test_a_backup_below_a_newer_log_is_told(tmp_path: Path) -> None:
     except StoreError:
         return
     try:
-        fault = await mixed.verify([head])
+        fault = await chain_fault(mixed, [head])
         assert fault is not None or await mixed.head() == head
     finally:
         await mixed.close()
@@ -268,7 +269,7 @@ async def test_a_disk_that_fills_refuses_whole_batches_and_keeps_all_that_it_ack
     await store.close()
     store = await opened(small_disk / "state")
     assert (await store.head())[0] == acknowledged + 1
-    assert await store.verify() is None
+    assert await chain_fault(store) is None
     await store.close()
 
 

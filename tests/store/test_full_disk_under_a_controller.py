@@ -9,6 +9,7 @@ from failover.controller.clock import SystemClock
 from failover.model.journal import IntentRecorded, RunState
 from failover.store.sqlite import SQLiteStore
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.support.hash_chain import chain_fault
 from tests.support.policies import FAST, NAME, WEB
 
 QUICK = replace(
@@ -65,6 +66,6 @@ async def test_what_cannot_be_journaled_is_not_done_and_goes_on_when_there_is_ro
     ballast.unlink()
     await fleet.until(lambda: runs and all(run.state is RunState.DONE for run in runs.values()), seconds=120)
     assert fleet.addresses("example-test", NAME) == ALL[1:]
-    assert await store.verify() is None
+    assert await chain_fault(store) is None
     await fleet.stop()
     await store.close()

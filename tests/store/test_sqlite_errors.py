@@ -16,6 +16,7 @@ from failover.model.journal import PersonSaid
 from failover.store.processes import boot_id, identity, provably_gone
 from failover.store.sqlite import SQLiteStore
 from tests.store.worlds import HandClock, lead, said
+from tests.support.hash_chain import chain_fault
 
 
 def raw(directory: Path) -> sqlite3.Connection:
@@ -87,7 +88,7 @@ async def test_a_full_disk_refuses_the_batch_whole_and_the_next_one_passes_once_
     assert (await store.head())[0] == 0
     writer.execute("PRAGMA max_page_count = 100000")
     await store.append_batch(lease.epoch, [("", said("x" * 500)) for _ in range(200)])
-    assert await store.verify() is None
+    assert await chain_fault(store) is None
     await store.close()
 
 
@@ -191,8 +192,8 @@ async def test_restored_from_yesterday_opens_and_the_anchors_noted_elsewhere_tel
     shutil.copytree(tmp_path / "backup", tmp_path / "state")
     store = await opened(tmp_path / "state")
     assert (await store.head())[0] == 3
-    assert await store.verify() is None, "a chain cannot show that its end was cut off"
-    fault = await store.verify([head])
+    assert await chain_fault(store) is None, "a chain cannot show that its end was cut off"
+    fault = await chain_fault(store, [head])
     assert fault is not None
     assert "cut off or restored" in fault.sentence
     assert (await lead(store, "gamma", minimum_epoch=lease.epoch)).epoch == lease.epoch + 1
@@ -203,7 +204,7 @@ async def test_a_journal_that_was_written_anew_is_found_by_its_anchor(tmp_path: 
     hashes = await filled(tmp_path / "a")
     await filled(tmp_path / "b")
     store = await opened(tmp_path / "b")
-    fault = await store.verify([(2, hashes[1])])
+    fault = await chain_fault(store, [(2, hashes[1])])
     assert fault is not None
     assert "rewritten" in fault.sentence
     await store.close()
@@ -227,7 +228,7 @@ async def test_a_field_that_is_added_to_the_model_later_does_not_break_the_chain
     connection.close()
     await store.close()
     store = await opened(tmp_path)
-    assert await store.verify() is None
+    assert await chain_fault(store) is None
     (entry,) = await store.entries()
     assert entry.entry == PersonSaid(verb="pause", actor="ada")
     await store.close()
@@ -287,7 +288,7 @@ async def test_sigkill_loses_nothing_that_was_acknowledged_and_the_dead_holder_i
     head, _ = await store.head()
     assert head >= acknowledged
     assert head % 3 == 0, "a batch is there whole or not at all"
-    assert await store.verify() is None
+    assert await chain_fault(store) is None
     assert (await lead(store, "beta")).epoch == 2
     await store.close()
 

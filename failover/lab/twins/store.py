@@ -6,13 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from failover.execution.runs.hash_chain import (
-    ChainFault,
-    Line,
     genesis,
     line_of,
     sealed,
-    verify,
-    verify_anchors,
 )
 from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreUnavailable
 from failover.model.ids import Epoch
@@ -181,17 +177,10 @@ class TwinStore:
         found = [line for line in self._disk.journal[after:] if run is None or (run and line.run == run)]
         return tuple(found[:limit])
 
-    async def lines(self, *, after: int = 0, run: str | None = None, limit: int = ALL) -> tuple[Line, ...]:
-        return tuple(line_of(entry) for entry in await self.entries(after=after, run=run, limit=limit))
-
     async def head(self) -> tuple[int, str]:
         self._check_open()
         journal = self._disk.journal
         return (journal[-1].sequence, journal[-1].hash) if journal else (0, genesis(self.install_id))
-
-    async def verify(self, anchors: Sequence[tuple[int, str]] = ()) -> ChainFault | None:
-        lines = await self.lines()
-        return verify(lines, first_previous=genesis(self.install_id)) or verify_anchors(lines, anchors)
 
     async def acquire(
         self,

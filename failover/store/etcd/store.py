@@ -14,7 +14,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from failover.execution.runs.hash_chain import ChainFault, Line, genesis, verify, verify_anchors
+from failover.execution.runs.hash_chain import Line, genesis
 from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreError, StoreUnavailable
 from failover.model.ids import Epoch
 from failover.model.journal import Entry, JournalEntry
@@ -27,6 +27,7 @@ from failover.store.etcd.keyspace import Keyspace, head_in, head_value
 from failover.store.etcd.messages import end_of, get, has_version, holds, put, values_in
 from failover.store.journal_lines import chained, entry_of
 from failover.store.local_copy import LocalCopy
+from failover.store.opening import select_lines
 from failover.store.processes import identity, provably_gone
 from failover.store.sqlite import ALL, SQLiteLease
 from failover.supervision import start_task
@@ -83,17 +84,13 @@ class EtcdStore:
         return await self._copy.get(key)
 
     async def entries(self, *, after: int = 0, run: str | None = None, limit: int = ALL) -> Written:
-        return await self._copy.lines(after, run, limit, entry_of)
+        return await self._copy.run(
+            lambda database: tuple(map(entry_of, select_lines(database, after, run, limit)))
+        )
 
     async def head(self) -> tuple[int, str]:
         install_id, sequence, digest = await self._copy.standing()
         return sequence, digest or genesis(install_id)
-
-    async def verify(self, anchors: Sequence[tuple[int, str]] = ()) -> ChainFault | None:
-        lines = await self._copy.lines(0, None, ALL, lambda line: line)
-        return verify(lines, first_previous=genesis((await self._copy.standing())[0])) or verify_anchors(
-            lines, anchors
-        )
 
     # -- writing -------------------------------------------------------------------------------------------------------
 
