@@ -18,22 +18,20 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.ids import ClusterName, ZoneName
-from failover.model.inventory import WorkloadState
 from failover.model.objects import ObjectAction, ObjectState
 from failover.model.permit import Permit
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Effect:
-    """The effect of a change. `retry_after_s`: the pause that the target asks for; `state`: the workload after the change;
-    `object`: a Kubernetes object after it; `permit`: the permit that it was sent under.
+    """The effect of a change. `retry_after_s`: the pause that the target asks for; `object`: a Kubernetes object
+    after the change; `permit`: the permit that it was sent under.
     """
 
     result: EffectResult
     detail: str = ""
     after: str = ""
     retry_after_s: float | None = None
-    state: WorkloadState | None = None
     object: ObjectState | None = None
     permit: Permit | None = None
 
@@ -62,7 +60,7 @@ async def _send_scale(context: Context, permit: Permit, change: ScaleChange) -> 
     context.changes.note(change.cluster, context.now().mono)
     state = await cluster.scale(permit, change)
     context.observed.note_workloads(ClusterName(change.cluster), [state])
-    return Effect(result=EffectResult.APPLIED, after=f"replicas={change.after}", state=state)
+    return Effect(result=EffectResult.APPLIED, after=f"replicas={change.after}")
 
 
 async def _send_fence(context: Context, permit: Permit, change: RaiseFence) -> Effect:

@@ -30,7 +30,6 @@ NAMESPACES = KINDS["", "namespaces"]
 class Admission:
     """A write that admission policies judge. `item`: the object as it would be. `dry_run`: nothing will be stored."""
 
-    user: str
     kind: Kind
     subresource: str
     manager: str
@@ -99,7 +98,7 @@ class Rest:
         item = created(kind, await _json(request), manager)
         self._require_namespace(kind, namespace or "")
         dry_run = request.query.get("dryRun") == "All"
-        self.admit(Admission(user, kind, "", manager, item, dry_run))
+        self.admit(Admission(kind, "", manager, item, dry_run))
         if not dry_run:
             item = self.store.create(kind, namespace or "", self._with_token(kind, item))
         return web.json_response(item, status=201)
@@ -197,11 +196,9 @@ class Rest:
             return web.json_response(scale_of(value) if subresource == "scale" else value)
         if verb == "delete":
             return await self._delete(request, kind, namespace, name)
-        return await self._write(request, user, kind, (namespace, name, subresource))
+        return await self._write(request, kind, (namespace, name, subresource))
 
-    async def _write(
-        self, request: web.Request, user: str, kind: Kind, position: tuple[str, str, str]
-    ) -> web.Response:
+    async def _write(self, request: web.Request, kind: Kind, position: tuple[str, str, str]) -> web.Response:
         namespace, name, subresource = position
         write = Write(
             kind=kind,
@@ -219,7 +216,7 @@ class Rest:
         if before is None:
             self._require_namespace(kind, namespace)
         dry_run = request.query.get("dryRun") == "All"
-        self.admit(Admission(user, kind, subresource, write.manager, after, dry_run))
+        self.admit(Admission(kind, subresource, write.manager, after, dry_run))
         if not dry_run:
             after = (
                 self.store.create(kind, namespace, self._with_token(kind, after))

@@ -47,9 +47,8 @@ from failover.planner.steps.builder import WAIT_MARGIN_S, Builder, ids, old_ttl_
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stage:
-    """Changes made together, by zone. `percent`: the share asked for; `real_percent`: the share that results, by zone."""
+    """Changes made together, by zone. `real_percent`: the share that results, by zone."""
 
-    percent: int
     changes: tuple[tuple[ZoneName, tuple[RecordChange, ...]], ...]
     real_percent: dict[ZoneName, int]
     reason: str
@@ -357,7 +356,6 @@ def _stages(fleet: FleetView, application: Application, ways: list[_RecordRamp])
         if zones:
             stages.append(
                 Stage(
-                    percent=percent,
                     changes=tuple(zones.items()),
                     real_percent=real,
                     reason=f"stage of {percent} %: {'; '.join(said)}",
