@@ -9,7 +9,6 @@ from typing import Any
 import yaml
 
 from failover.lab.etcd import LabSite
-from failover.policy.bundle import NoAliasDumper
 from failover.web.tokens import token_digest
 
 ZONE = "lab.test"
@@ -134,6 +133,13 @@ class Lab:
         )
 
 
+class _NoAliasDumper(yaml.SafeDumper):
+    """Writes YAML without aliases, which the policy loader refuses."""
+
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+
 def write_policies(
     lab: Lab, folder: Path, *, ca_file: Path, tsig_key: Path, kubeconfig: Path
 ) -> dict[str, Path]:
@@ -162,7 +168,7 @@ def write_policies(
     }
     for name, found in documents.items():
         (policies / name).write_text(
-            "---\n".join(yaml.dump(item, Dumper=NoAliasDumper, sort_keys=False) for item in found)
+            "---\n".join(yaml.dump(item, Dumper=_NoAliasDumper, sort_keys=False) for item in found)
         )
     return tokens
 
