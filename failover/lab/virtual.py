@@ -88,6 +88,14 @@ class VirtualLoop(asyncio.BaseEventLoop):
     ) -> Any:
         return self.call_at(self.mono + delay, callback, *args, context=context)
 
+    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> "asyncio.Future[T]":
+        """Runs the function on the loop: a thread would end at a moment that no seed decides."""
+
+        async def call() -> T:
+            return func(*args)
+
+        return self.create_task(call())
+
     def _run_once(self) -> None:
         """One turn of `run_forever`: jump to the next timer if nothing is ready, then run all that is due."""
         timers, calls = self._timers, self._calls

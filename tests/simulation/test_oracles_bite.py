@@ -143,8 +143,11 @@ HALVES = (
     ("sends-after-the-lease", "I22", "lease had expired", 1),
     ("drops-the-owners-check", "I46", "wrote that", 11),
     ("returns-at-a-flat-weight", "I46", "as its owner wrote", 11),
+    ("skips-jobs", "I29", "has no result", 25),
+    ("overlooks-windows", "I29", "window is not applied", 25),
+    ("forgets-pushes", "I29", "is not in force", 34),
 )
-"""Invariants that break in two ways: mutant, invariant, the words in which the oracle must catch it, and the first seed."""
+"""Invariants that break in several ways: mutant, invariant, the words in which the oracle must catch it, and the first seed."""
 PLAYED: dict[tuple[str, int], list[str]] = {(name, seed): [] for name, _, seed in CAUGHT}
 for _name, _invariant, _seed in CAUGHT:
     PLAYED[_name, _seed].append(_invariant)

@@ -58,11 +58,12 @@ def test_a_file_that_is_no_story_is_refused_with_the_reason(text: str, sentence:
 
 def test_seeds_play_fleets_of_every_size() -> None:
     met = [shape_of(seed) for seed in range(1, 401)]
-    assert {shape_of(seed).name for seed in range(1, 12001)} == set(SHAPES)
+    assert {shape_of(seed).name for seed in range(1, 40001)} == set(SHAPES)
     sizes = Counter(shape.clusters + shape.vantage_regions for shape in met)
     assert all(count == pytest.approx(133, abs=40) for count in sizes.values())
     assert sum(shape.share < 1 for shape in met) == pytest.approx(120, abs=40)
     assert sum(shape.steered for shape in met) == pytest.approx(100, abs=30)
+    assert sum(shape.scheduled for shape in met) == pytest.approx(80, abs=25)
     assert sum(shape.short for shape in met) == pytest.approx(120, abs=40)
 
 

@@ -14,6 +14,7 @@ from failover.model.ids import (
     DatacenterName,
     ProviderName,
     RegionName,
+    ScheduleName,
     VantageName,
     ZoneName,
 )
@@ -38,6 +39,7 @@ from failover.model.policy import (
 from failover.model.records import RecordType
 from failover.model.replicas import ReplicaMode
 from failover.model.resources import Resources
+from failover.model.schedule import JobKind, Schedule, Window
 from failover.model.zones import DNSName, NameServer, Zone
 
 CLUSTER_LOCATIONS = (
@@ -64,6 +66,7 @@ class Shape:
     * `parts`: `shop` has several workloads that stay together, and a standby cluster that starts empty.
     * `notifies`: the policy has a pager, and a chat as its `otherwise`.
     * `steered`: one application's name has its owner's routing records.
+    * `scheduled`: the policy has schedules and a time window, people push its changes, and controllers run every loop.
     """
 
     name: str
@@ -75,6 +78,7 @@ class Shape:
     parts: bool = False
     notifies: bool = False
     steered: bool = False
+    scheduled: bool = False
 
     def with_limits(self, *, share: float, short: bool) -> "Shape":
         """The same fleet with other limits, which its name shows."""
@@ -96,6 +100,10 @@ class Shape:
     def with_steered_name(self) -> "Shape":
         """The same fleet with a name that is steered."""
         return replace(self, name=f"{self.name}-steered", steered=True)
+
+    def with_timetable(self) -> "Shape":
+        """The same fleet with schedules, a window and pushes. One with manifests stays as it is."""
+        return self if self.deploys else replace(self, name=f"{self.name}-scheduled", scheduled=True)
 
 
 WHOLE = Shape(
@@ -119,6 +127,8 @@ NOTIFIES_REMAINDER = 5
 """Of `DEPLOYS_EVERY`: these seeds have notifiers."""
 STEERED_SHARE = 0.25
 """Of the seeds: those that have a steered name."""
+SCHEDULED_SHARE = 0.23
+"""Of the seeds without manifests, and so a fifth of all: those that have a timetable."""
 SHAPES = {
     shape.name: shape
     for size in (WHOLE, FEW_VANTAGES, SMALL)
@@ -132,7 +142,8 @@ SHAPES = {
         size.with_limits(share=share, short=False).with_notifiers(),
         size.with_limits(share=share, short=True).with_notifiers(),
     )
-    for shape in (plain, plain.with_steered_name())
+    for named in (plain, plain.with_steered_name())
+    for shape in (named, named.with_timetable())
 }
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
@@ -178,7 +189,9 @@ TIMING = Timing(
 def shape_of(seed: int) -> Shape:
     """Choose the fleet of a seed."""
     steered = Random(f"owners/{seed}").random() < STEERED_SHARE  # noqa: S311 - reproducible, not secret
-    return _plain_shape(seed).with_steered_name() if steered else _plain_shape(seed)
+    scheduled = Random(f"timetable/{seed}").random() < SCHEDULED_SHARE  # noqa: S311 - reproducible, not secret
+    shape = _plain_shape(seed).with_steered_name() if steered else _plain_shape(seed)
+    return shape.with_timetable() if scheduled else shape
 
 
 def _plain_shape(seed: int) -> Shape:
@@ -281,6 +294,25 @@ def _parts(shape: Shape) -> tuple[Workload, ...]:
         Workload(ref=CART, placement=rules, replicas=ReplicaMode.EACH),
         Workload(ref=SEARCH, placement=rules),
     )
+
+
+def add_timetable(policy: Policy, random: Random) -> Policy:
+    """Add a report every minute, one more job, and a window that gives one cluster more of `ledger`."""
+    job = random.choice((JobKind.DEEP_PROBE, JobKind.SURVIVABILITY, JobKind.REBALANCE))
+    schedules = (
+        Schedule(name=ScheduleName("report"), cron="* * * * *", jitter_s=10.0, job=JobKind.REPORT),
+        Schedule(name=ScheduleName("chore"), cron="*/2 * * * *", job=job),
+    )
+    favoured = random.choice(policy.fleet.clusters)
+    window = Window(
+        name="peak",
+        cron=f"{random.randint(0, 4)} * * * *",
+        timezone="UTC",
+        duration_s=random.choice((60.0, 120.0)),
+        weights=tuple((one.name, 2 if one is favoured else 1) for one in policy.fleet.clusters),
+    )
+    shop, ledger = policy.applications
+    return replace(policy, schedules=schedules, applications=(shop, replace(ledger, windows=(window,))))
 
 
 def edit_policy(policy: Policy, random: Random) -> Policy:

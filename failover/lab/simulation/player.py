@@ -5,7 +5,7 @@ import gc
 import hashlib
 import random
 from collections import Counter
-from collections.abc import Collection, Coroutine, Sequence
+from collections.abc import Collection, Coroutine, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -27,10 +27,12 @@ from .oracles.pages import wait_for_receivers
 from .simulated_operators import (
     deploy_first_version,
     fail_back_regions,
+    keep_pushing,
     maybe_rebalance,
     rebalance_after_manual_scaling,
     stop_spare_controllers,
 )
+from .vantages import STEP_S
 from .waiting import QUIET_PHASE_S, wait_until_healthy, wait_until_settled
 from .world import SimulatedWorld
 
@@ -53,6 +55,8 @@ KINDS_MAX = 8
 FAULTS_MAX = 14
 MANIFEST_FAULTS_MAX = 4
 EDITS_MAX = 3
+MEMBER_FAULTS_MAX = 4
+PUSHES_AND_RESTART = ("policy-edited", "policy-edited", "controller-killed")
 ROTATION_COUNT = 5
 LASTING_LOSS_SHARE = 0.35
 ACKS_SHARE = 0.7
@@ -122,60 +126,41 @@ def schedule_of(
                 lasts=lasts,
             )
         )
-    if shape_of(seed).deploys and not only:
-        found += _schedule_for_manifests(seed, phase, fault_phase_s)
     if not only:
-        found += _schedule_for_edits(seed, phase, fault_phase_s)
-    if shape_of(seed).steered and not only:
-        found += _schedule_for_members(seed, phase, fault_phase_s)
+        found += _faults_of_areas(seed, phase, fault_phase_s)
     return tuple(sorted((replace(item, dice=f"{seed}/{phase}") for item in found), key=lambda item: item.at))
 
 
-def _schedule_for_manifests(seed: int, phase: int, fault_phase_s: float) -> list[ScheduledFault]:
-    """Draw what happens to deployed objects, by random numbers of its own: all other faults stay the same."""
-    dice = random.Random(f"manifests/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
-    names = faults_of("manifests")
-    rotation = names[(seed // DEPLOYS_EVERY + phase) % len(names)]
-    kinds = [rotation, *(dice.choice(names) for _ in range(dice.randint(1, MANIFEST_FAULTS_MAX - 1)))]
-    return [
-        ScheduledFault(
-            number=FAULTS_MAX + 1 + number,
-            fault=name,
-            at=dice.uniform(25.0, 25.0 + fault_phase_s * 0.85),
-            seconds=dice.uniform(3.0, FAULTS[name].longest_s),
+def _faults_of_areas(seed: int, phase: int, fault_phase_s: float) -> Iterator[ScheduledFault]:
+    """Draw what happens to manifests, edits, steered names and pushes.
+
+    Each area has random numbers of its own, so that all other faults stay the same.
+    """
+    shape, first = shape_of(seed), FAULTS_MAX + 1
+
+    def dice_of(area: str) -> random.Random:
+        return random.Random(f"{area}/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
+
+    def drawn(dice: random.Random, number: int, name: str, share: float = 0.85) -> ScheduledFault:
+        at = dice.uniform(25.0, 25.0 + fault_phase_s * share)
+        return ScheduledFault(
+            number=number, fault=name, at=at, seconds=dice.uniform(3.0, FAULTS[name].longest_s)
         )
-        for number, name in enumerate(kinds)
-    ]
 
-
-def _schedule_for_edits(seed: int, phase: int, fault_phase_s: float) -> list[ScheduledFault]:
-    """Draw what people change on purpose, in half of the seeds and by random numbers of its own."""
-    dice = random.Random(f"edits/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
-    names = faults_of("edits")
-    return [
-        ScheduledFault(
-            number=FAULTS_MAX + MANIFEST_FAULTS_MAX + 1 + number,
-            fault=(name := dice.choice(names)),
-            at=dice.uniform(25.0, 25.0 + fault_phase_s * 0.85),
-            seconds=dice.uniform(3.0, FAULTS[name].longest_s),
-        )
-        for number in range(dice.choice((0, 0, 0, 1, 2, EDITS_MAX)))
-    ]
-
-
-def _schedule_for_members(seed: int, phase: int, fault_phase_s: float) -> list[ScheduledFault]:
-    """Draw what the owner and the provider of a steered name do, by random numbers of its own."""
-    dice = random.Random(f"members/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
-    names = faults_of("members")
-    return [
-        ScheduledFault(
-            number=FAULTS_MAX + MANIFEST_FAULTS_MAX + EDITS_MAX + 1 + number,
-            fault=(name := dice.choice(names)),
-            at=dice.uniform(25.0, 25.0 + fault_phase_s * dice.choice((0.2, 0.85))),
-            seconds=dice.uniform(3.0, FAULTS[name].longest_s),
-        )
-        for number in range(dice.randint(0, 4))
-    ]
+    if shape.deploys:
+        dice, names = dice_of("manifests"), faults_of("manifests")
+        rotation = names[(seed // DEPLOYS_EVERY + phase) % len(names)]
+        kinds = [rotation, *(dice.choice(names) for _ in range(dice.randint(1, MANIFEST_FAULTS_MAX - 1)))]
+        yield from (drawn(dice, number, name) for number, name in enumerate(kinds, first))
+    dice, first = dice_of("edits"), first + MANIFEST_FAULTS_MAX
+    for number in range(dice.choice((0, 0, 0, 1, 2, EDITS_MAX))):
+        yield drawn(dice, first + number, dice.choice(faults_of("edits")))
+    dice, first = dice_of("members"), first + EDITS_MAX
+    for number in range(dice.randint(0, MEMBER_FAULTS_MAX) if shape.steered else 0):
+        yield drawn(dice, first + number, dice.choice(faults_of("members")), dice.choice((0.2, 0.85)))
+    if shape.scheduled:
+        dice, first = dice_of("pushes"), first + MEMBER_FAULTS_MAX
+        yield from (drawn(dice, number, name) for number, name in enumerate(PUSHES_AND_RESTART, first))
 
 
 def _schedule_loss(dice: random.Random) -> ScheduledFault:
@@ -292,6 +277,11 @@ async def _play_phases(
 ) -> None:
     """Start the fleet, and play phase after phase. `lasting` gets the faults that outlast the last one."""
     world.boot()
+    if world.to_push is not None:
+        world.background_tasks.append(asyncio.ensure_future(keep_pushing(world)))
+        await world.clock.sleep(
+            STEP_S
+        )  # the controller reads its policy before vantages ask for their probes
     world.start_vantages()
     await wait_until_healthy(world)
     if world.folder is not None:

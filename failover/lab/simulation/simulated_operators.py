@@ -13,12 +13,24 @@ from .oracles.unfinished_runs import HALTS_FOR_PEOPLE
 from .world import PACE, SimulatedWorld
 
 TRY_EVERY_S = 5.0
+PUSH_EVERY_S = 2.0
 AWAITING_APPROVAL = "awaiting-approval"
 APPROVED_SHARE = 0.7
 BALANCED_SHARE = 0.1
 UNEVEN_SHARE = 0.2
 FIRST_DEPLOYS_MAX = 2
 """The second one finds nothing to do."""
+
+
+async def keep_pushing(world: SimulatedWorld) -> None:
+    """Push the wanted policy whenever the store holds another: after an edit, a refused push, or a restored backup."""
+    while world.to_push is not None:
+        base, stored = world.stored_revision()
+        if stored != world.to_push.generation:
+            await world.command(
+                "policy-push", base=base, bundle={"files": {"generation": world.to_push.generation}}
+            )
+        await world.clock.sleep(PUSH_EVERY_S)
 
 
 async def fail_back_regions(world: SimulatedWorld, seconds: float, *, keep_trying: bool = False) -> None:

@@ -1,11 +1,13 @@
 """The true state of a simulated fleet: faults change it, and oracles compare the controller's actions with it."""
 
 import asyncio
+import json
 import random
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from failover.controller.stored_policy import REVISIONS_KEY
 from failover.lab.twins.store import StoreDisk
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ApplicationName, ClusterName, Epoch, RegionName, Subject
@@ -32,6 +34,7 @@ from .fleet import (
     WRITER_CLUSTERS,
     ZONE,
     Shape,
+    add_timetable,
     build_policy,
 )
 from .manifest_folder import ManifestFolder
@@ -55,6 +58,10 @@ class TrueState:
         """The name that has its owner's routing records; None in a fleet without one."""
         if self.steered is not None:
             self.policy = self.steered.steered_in(self.policy)
+        self.to_push: Policy | None = None
+        """The policy that people want in the store; None in a fleet whose controllers get their policy directly."""
+        if shape.scheduled:
+            self.to_push = self.policy = add_timetable(self.policy, random.Random(f"jobs/{seed}"))  # noqa: S311 - reproducible, not secret
         self.policies = 0
         self.full_policy = self.policy
         """The policy with all clusters. `policy` lacks those in `left_out`."""
@@ -345,6 +352,11 @@ class TrueState:
     def enforce_policy(self, policy: Policy) -> None:
         """Make this the policy that every controller must follow."""
         self.policy = self.in_force[policy.generation] = policy
+
+    def stored_revision(self) -> tuple[int, str]:
+        """Number and generation of the latest pushed policy on the disk. Before the first push: 0, and the first policy."""
+        known = json.loads(self.disk.documents.get(REVISIONS_KEY, (0, "[]"))[1])
+        return (known[-1]["number"], known[-1]["generation"]) if known else (0, next(iter(self.in_force)))
 
     def restore_disk(self, disk: StoreDisk) -> None:
         """Replace the controllers' store by a backup. Runs that are not in the backup are recorded in `lost_runs`."""

@@ -1,6 +1,7 @@
 """Runs controllers, vantages and operators' commands in a simulated fleet."""
 
 import asyncio
+from collections.abc import Callable
 from copy import copy
 from typing import Any
 
@@ -14,9 +15,11 @@ from failover.model.ids import VantageName
 from failover.model.observation import Observation
 from failover.model.reasons import Refusal
 from failover.model.telemetry import FIGURES, TelemetryEvent
+from failover.supervision import start_task
 
 from . import trace
 from .controller_processes import ControllerProcess, ProcessClock, SimSource
+from .pushed_source import PushedSource
 from .simulated_ports import SimClusterPort, SimProber, SimStorePort, SimZonePort
 from .simulated_receivers import SimSender
 from .true_state import TrueState
@@ -167,12 +170,32 @@ class SimulatedWorld(TrueState):
             now, actual = self.mono, prober.actual[(*observation.subject.key, observation.signal.value)]
             self.note_observation(trace.ObservationReceived(now, process.holder, observation, now, actual))
 
-        host = Host(source=SimSource(self.folder, process.holder), pace=PACE, on_observation=heard)
-        process.controller = controller = assemble(ports, self.policy, host)
-        process.task = asyncio.ensure_future(_with_manifests(controller) if self.folder else controller.run())
+        if self.to_push is not None:
+            process.task = start_task(
+                lambda: self._serve(process, ports, heard),
+                lambda error: self.log(f"{process.holder} defect {error!r}"),
+            )
+        else:
+            host = Host(source=SimSource(self.folder, process.holder), pace=PACE, on_observation=heard)
+            process.controller = controller = assemble(ports, self.policy, host)
+            process.task = asyncio.ensure_future(
+                _with_manifests(controller) if self.folder else controller.run()
+            )
         self.processes.append(process)
         self.note(trace.ControllerEvent(at=self.mono, holder=process.holder, what="boot"))
         return process
+
+    async def _serve(
+        self, process: ControllerProcess, ports: Ports, heard: Callable[[Observation], None]
+    ) -> None:
+        """Start from the policy in the store, and run every loop."""
+        source = PushedSource(self, process)
+        source.store = ports.store
+        await source.fetch()
+        process.controller = assemble(
+            ports, source.load(), Host(source=source, pace=PACE, on_observation=heard)
+        )
+        await process.controller.serve()
 
     async def kill(self, process: ControllerProcess) -> None:
         """Kill the process like SIGKILL: it releases no lease and writes nothing more."""

@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from . import health_and_execution, intended, members, moves, objects, pages, rules
+from . import health_and_execution, intended, members, moves, objects, pages, rules, timetable
 from .health_and_execution import Patch
 
 
@@ -144,6 +144,9 @@ MUTANTS = (
     Mutant(name="unjoin-cascades", about="empties a cluster before it lets it go", caught_by=("I39",), patches=objects.unjoin_cascades, faults=("cluster-leaves-the-policy",)),
     Mutant(name="outbox-in-memory", about="forgets in a crash which pages it has sent", caught_by=("I45",), patches=pages.outbox_in_memory, faults=("region-killed", "controller-killed-and-away")),
     Mutant(name="resolves-what-was-not-sent", about="drops a page whose matter has ended, and sends its resolution", caught_by=("I45",), patches=pages.resolves_what_was_not_sent, faults=("region-killed",)),
+    Mutant(name="skips-jobs", about="starts no job that comes due", caught_by=("I29",), patches=timetable.skips_jobs, faults=("vantage-restarted",)),
+    Mutant(name="overlooks-windows", about="applies no time window", caught_by=("I29",), patches=timetable.overlooks_windows, faults=("vantage-restarted",)),
+    Mutant(name="forgets-pushes", about="starts with its folder instead of the pushed policy", caught_by=("I29",), patches=timetable.forgets_pushes, faults=("policy-edited", "controller-killed")),
     Mutant(name="drops-the-owners-check", about="writes a weighted member without its health check", caught_by=("I46",), patches=members.drops_the_owners_check, faults=LOST),
     Mutant(name="returns-at-a-flat-weight", about="gives a member that returns the weight 100", caught_by=("I46",), patches=members.returns_at_a_flat_weight, faults=LOST),
     Mutant(name="never-acts", about="never acts, and gives no reason", caught_by=("liveness",), patches=health_and_execution.never_acts, faults=LOST),

@@ -78,7 +78,7 @@ async def remove_clusters(world: SimulatedWorld, names: Sequence[ClusterName]) -
 async def distribute_policy(world: SimulatedWorld) -> None:
     """Put `full_policy`, without the clusters in `left_out`, in force in every running controller, as a new generation.
 
-    A controller follows it even while its store is down, like the shipped daemon.
+    A controller follows it even while its store is down, like the shipped daemon. Where policies are pushed, `keep_pushing` brings it.
     """
     world.policies += 1
     named = {entry.name for entry in world.full_policy.fleet.clusters} - set(world.left_out)
@@ -92,8 +92,12 @@ async def distribute_policy(world: SimulatedWorld) -> None:
         )
         for item in policy.applications
     )
-    world.enforce_policy(replace(policy, applications=tuple(applications), generation=generation))
-    await apply_policy(world.processes, world.policy)
+    policy = replace(policy, applications=tuple(applications), generation=generation)
+    if world.to_push is not None:
+        world.to_push = world.in_force[generation] = policy
+    else:
+        world.enforce_policy(policy)
+        await apply_policy(world.processes, policy)
 
 
 async def push_file(world: SimulatedWorld, text: str) -> Undo:

@@ -19,6 +19,7 @@ from .planned import PLANNED
 from .preparation import PREPARATION
 from .radius import RADIUS
 from .results import RESULTS
+from .timetable import TimetableIsKept
 from .together import TOGETHER
 
 ORACLES: tuple[type[Oracle], ...] = (
@@ -37,6 +38,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     *RESULTS,
     *INTENDED,
     PagesArrive,
+    TimetableIsKept,
 )
 
 __all__ = ["ORACLES", "Oracle", "Violation"]

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from failover.execution.guards.admission import is_automatic
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import MAIN_WORKLOADS, STANDBY, ZONE
 from failover.lab.simulation.manifest_folder import SHOP
@@ -60,8 +61,9 @@ class PauseWins(Oracle):
             entry = event.entry.entry
             if isinstance(entry, RunOpened | IntentRecorded):
                 actor = entry.actor if isinstance(entry, RunOpened) else entry.intent.actor
+                automatic = is_automatic(actor) if isinstance(entry, RunOpened) else actor == "automation"
                 self.must(
-                    actor != "automation" or event.entry.run in self.approved_by_people,
+                    not automatic or event.entry.run in self.approved_by_people,
                     event.at,
                     f"{event.entry.run} goes on while paused",
                 )

@@ -1,0 +1,70 @@
+"""The oracle of fleets with a timetable: pushes, schedules and windows take effect."""
+
+from collections.abc import Iterator
+from datetime import timedelta
+
+from failover.lab.simulation import trace
+from failover.lab.simulation.world import SimulatedWorld
+from failover.model.journal import JobFinished, RunOpened
+
+from .base import DECISION_DELAY_S, Oracle, Runs, found_after_crash
+
+PUSH_S, REPORT_S, WINDOW_S = 5.0, 80.0, 45.0
+"""The longest waits: for a poll of the store; for a minute and its jitter; for a window's plan and its retry."""
+
+
+class TimetableIsKept(Oracle):
+    """Time counts only while one controller acts without a break, and can write its journal."""
+
+    invariant, about = (
+        "I29",
+        "the stored policy is in force, a due schedule has a result, and a window is applied or `status` says why not",
+    )
+    sees_reads = True
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.since: dict[tuple[str, str], float] = {}
+        """By controller and what it owes."""
+        self.looked_at, self.furthest = 0.0, timedelta()
+        """`furthest`: the greatest offset of the wall clock. Behind it, the next job is due only much later."""
+
+    def see(self, event: trace.Event) -> None:
+        if self.world.to_push is None:
+            return
+        entry = event.entry.entry if isinstance(event, trace.Journaled) else None
+        if isinstance(entry, JobFinished):
+            self.must(bool(entry.sentence), event.at, f"{entry.schedule} is {entry.result} without a reason")
+            self.since.pop((event.holder, f"schedule {entry.schedule} has no result"), None)
+        if isinstance(entry, RunOpened) and entry.actor.endswith("/peak") and not found_after_crash(event):
+            self.must(self._in_window(DECISION_DELAY_S), event.at, "a run of the window opens outside of it")
+        self.furthest = max(self.furthest, self.world.clock.wall_offset)
+        if isinstance(event, trace.ControllerEvent) and event.what == "thawed":
+            self.since = {}
+        if event.at - self.looked_at >= 1.0 or isinstance(event, trace.FaultSwitched):
+            limits, self.looked_at = dict(self._owed()), event.at
+            self.since = {key: self.since.get(key, event.at) for key in limits}
+            for key, since in self.since.items():
+                self.must(
+                    event.at - since <= limits[key], event.at, f"{key[0]}: {key[1]} since {since:.0f} s"
+                )
+
+    def _owed(self) -> Iterator[tuple[tuple[str, str], float]]:
+        world, process, disk = self.world, self.world.acting, self.world.disk
+        controller = process.controller if process is not None and process.responsive else None
+        if process is None or controller is None or not controller.acting or disk.trouble or disk.tearing:
+            return
+        if controller.policy.generation != (stored := world.stored_revision()[1]):
+            yield (process.holder, f"the stored policy {stored} is not in force"), PUSH_S
+        if world.clock.wall_offset == self.furthest:
+            yield (process.holder, "schedule report has no result"), REPORT_S
+        if self._in_window():
+            row = controller.calendar.rows()[-1]
+            if row["result"] != "applied" and not row["sentence"]:
+                yield (process.holder, "the window is not applied, without a reason"), WINDOW_S
+
+    def _in_window(self, grace_s: float = 0.0) -> bool:
+        """Computed here, independently of the controller's code: the window begins at one minute of every hour."""
+        (window,) = self.world.policy.applications[-1].windows
+        began_s = int(window.cron.split()[0]) * 60
+        return (self.world.clock.now().wall.timestamp() - began_s) % 3600 < window.duration_s + grace_s

@@ -1,0 +1,30 @@
+"""Pushed policies without YAML: a bundle holds only the generation of a policy that the simulation knows."""
+
+from failover.controller.stored_policy import StoredPolicySource
+from failover.model.policy import Policy
+from failover.policy import LoadResult
+from failover.policy.bundle import Bundle
+from failover.policy.confinement import Confinement
+from failover.policy.manifests.sources import Render
+
+from .controller_processes import ControllerProcess
+from .true_state import TrueState
+
+
+class PushedSource(StoredPolicySource):
+    """Follows the store like `failover run --until-pushed`. The fleet's first policy stands for the folder."""
+
+    def __init__(self, world: TrueState, process: ControllerProcess) -> None:
+        super().__init__(Confinement())
+        self._world, self._process = world, process
+
+    def validate(self, bundle: Bundle) -> LoadResult:
+        return LoadResult(policy=self._world.in_force[bundle.files["generation"]], warnings=(), files=())
+
+    def _load_files(self, render: Render) -> LoadResult:
+        self._world.policy = self._world.in_force[self._world.stored_revision()[1]]
+        return self.validate(self._bundle or Bundle(files={"generation": next(iter(self._world.in_force))}))
+
+    async def refresh(self, *, again: bool = False) -> Policy | None:
+        await self._process.wait_while_frozen()
+        return await super().refresh(again=again)
