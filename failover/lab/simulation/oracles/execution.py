@@ -1,6 +1,7 @@
 """Oracles of I16 to I22, I27, I28 and I30: how changes are journaled, sent, read back and reported."""
 
 from collections import Counter
+from collections.abc import Iterable
 
 from failover.execution.runs.hash_chain import genesis, line_of, verify
 from failover.lab.simulation import trace
@@ -19,7 +20,7 @@ from failover.model.journal import (
 )
 from failover.model.plan import RunKind, releases_stuck
 from failover.model.records import RecordChange, RecordSet
-from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
 
 from .base import DECISION_DELAY_S, Oracle, Runs
 from .unfinished_runs import may_stay_open
@@ -39,6 +40,16 @@ class IntentBeforeEffect(Oracle):
                 event.at,
                 f"{event.target} took {event.intent or '?'} without an intent on disk",
             )
+
+
+def _last_scales(steps: Iterable[Step]) -> Iterable[ScaleStep]:
+    """The last step of each workload. A plan may list a prepared step (3 to 4) after the one that builds on it (4 to 6)."""
+    ends: dict[object, ScaleStep] = {}
+    for step in (one for one in steps if isinstance(one, ScaleStep)):
+        known = ends.get((step.cluster, step.workload))
+        if known is None or known.before != step.after or known.after == step.before:
+            ends[step.cluster, step.workload] = step
+    return ends.values()
 
 
 class CrashAnywhere(Oracle):
@@ -73,8 +84,7 @@ class CrashAnywhere(Oracle):
         run = self.runs.by_id.get(event.entry.run)
         if run is None or event.entry.entry.state != "done" or event.entry.run in self.given_way:
             return
-        ends = {(step.cluster, step.workload): step for step in run.plan.steps if isinstance(step, ScaleStep)}
-        for step in ends.values():  # where several steps scale one workload, the last one counts
+        for step in _last_scales(run.plan.steps):
             at, written = self.last.get((step.cluster, str(step.workload)), (run.at, step.after))
             there = self.world.clusters[step.cluster].workloads.get(step.workload)
             # Nothing needs to be sent if the number was right already, or if another client has set it.
