@@ -84,7 +84,7 @@ class FenceMode(StrEnum):
 
 
 class Writers(StrEnum):
-    """`single` is never moved by automation without a named fence gate."""
+    """Automation never moves a `single` writer."""
 
     SINGLE = "single"
     MANY = "many"
@@ -313,7 +313,7 @@ class Spread:
 class Workload:
     """A workload of an application with its own placement (each entry: one cluster).
 
-    `fence_gate`: name of the gate that makes an automatic move of a single writer safe, "" if there is none.
+    `fence_gate`: always ""; it is part of the policy's digest.
     `writers_said`: the policy tells `writers`, so that the workload's volumes do not decide.
     `requests`: of one replica, where the object itself names none. `standby`: replicas kept warm in a cluster that would
     hold none.

@@ -132,11 +132,7 @@ def _single_writer_refusal(
     if request.by_person and request.run_kind is RunKind.DRAIN:
         return _unless_overridden(fleet, _writer_behind_probe(fleet, application, singles))
     names = ", ".join(str(move.workload.ref) for move in singles)
-    gates = sorted({move.workload.fence_gate for move in singles if move.workload.fence_gate})
-    if gates:
-        why = f"this version cannot check its fence gate {', '.join(gates)}"
-    else:
-        why = "no fence gate is configured, and the old writer may still run behind a network partition"
+    why = "automation never moves single writers, because the old writer may still run behind a network partition"
     by_volume = ", ".join(
         str(move.workload.ref) for move in singles if move.workload.writers is not Writers.SINGLE
     )

@@ -145,7 +145,6 @@ def workload(
     name: str = "web",
     clusters: tuple[PlacementRule, ...] | None = None,
     single: bool = False,
-    gate: str = "",
     **more: Any,
 ) -> Workload:
     return Workload(
@@ -153,7 +152,6 @@ def workload(
         ref=ref(name, "StatefulSet" if single else "Deployment"),
         placement=placed(*THREE) if clusters is None else clusters,
         writers=Writers.SINGLE if single else Writers.MANY,
-        fence_gate=gate,
     )
 
 

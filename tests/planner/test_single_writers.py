@@ -39,16 +39,9 @@ def world() -> World:
 def test_automation_leaves_it_out_and_delays_no_other(world: World) -> None:
     made = world.lose("west")
     assert left_out(made, "ledger") == "single-writer"
+    assert "automation never moves single writers" in str([one.left_out for one in made.applications])
     assert left_out(made, "blog") == ""
     assert {step.application for step in made.steps} == {"blog"}
-
-
-def test_a_gate_that_cannot_be_asked_is_no_gate(world: World) -> None:
-    gated = workload("db", world.applications[0].workloads[0].placement, single=True, gate="quorum-disk")
-    world.applications = [application("ledger", workloads=(gated,))]
-    made = world.lose("west")
-    assert left_out(made, "ledger") == "single-writer"
-    assert "quorum-disk" in str(made.applications[0].left_out)
 
 
 def test_the_object_may_say_it_where_the_policy_does_not(world: World) -> None:
