@@ -7,6 +7,7 @@ import pytest
 
 from failover.kube.connection.proxies import proxy_from_environment
 from failover.model.errors import LocalFault, TargetError, Unavailable
+from tests.kube.kubectl.recorder import world
 from tests.kube.servers import Script, open_cluster, write_kubeconfig
 from tests.probes.servers import closed_port, raw
 
@@ -102,3 +103,9 @@ async def ask(folder: Path, proxy: str) -> None:
         await made.inventory([])
     finally:
         await made.close()
+
+
+async def test_a_server_behind_a_socks_proxy_needs_a_trusted_certificate(tmp_path: Path) -> None:
+    async with world() as made:
+        with pytest.raises(Unavailable, match="does not trust its certificate"):
+            await ask(tmp_path, f"socks5://127.0.0.1:{made.socks_proxy}")
