@@ -4,10 +4,10 @@ Pure: no clock, no random, no I/O, no await, so the same input gives the same by
 planner leaves an application out only where its own part cannot be planned safely.
 """
 
-from failover.planner.explain import blast_radius, explain_placement
+from failover.planner.explain import blast_radius
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.differences import Intended, compare
-from failover.planner.planning import plan, what_if
+from failover.planner.planning import plan
 from failover.planner.preparation import end_preparation
 from failover.planner.steps.assumptions import check_assumptions
 from failover.planner.steps.widen import widen
@@ -21,9 +21,7 @@ __all__ = [
     "check_assumptions",
     "compare",
     "end_preparation",
-    "explain_placement",
     "plan",
     "survivability",
-    "what_if",
     "widen",
 ]

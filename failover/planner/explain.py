@@ -1,55 +1,14 @@
-"""Explains a plan in sentences: where replicas go and why, and how much of the fleet it touches."""
+"""Explains a plan in sentences: how much of the fleet it touches, and its totals."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectAction
-from failover.model.plan import ApplicationPlan, Plan, RunKind, Shed
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
 from failover.planner.fleet_view import published_values
-
-
-def explain_placement(plan: Plan) -> tuple[str, ...]:
-    """One sentence for each change of a workload in a cluster, and the reason for each application that is left out."""
-    sentences: list[str] = []
-    for part in plan.applications:
-        if part.left_out is not None:
-            sentences.append(
-                f"{part.application} is left out: {part.left_out.sentence} ({part.left_out.code})"
-            )
-        else:
-            sentences.append(_summary(plan, part))
-            sentences += [
-                f"{part.application}: {row.workload} in {row.cluster} {row.before} -> {row.after}: {row.reason}"
-                for row in part.placements
-                if row.before != row.after
-            ]
-            sentences += [_shed(part, row) for row in part.sheds]
-        sentences += [f"{part.application}: {note}" for note in part.notes]
-    return tuple(sentences)
-
-
-def _shed(part: ApplicationPlan, row: Shed) -> str:
-    verb = "gives up" if row.after < row.before else "gets back"
-    return (
-        f"{part.application}: {row.workload} of {row.owner} in {row.cluster} {row.before} -> {row.after}: {verb} "
-        f"{abs(row.before - row.after)} for {row.made_room_for}"
-    )
-
-
-def _summary(plan: Plan, part: ApplicationPlan) -> str:
-    names = len(part.records)
-    verb = {RunKind.FAILBACK: "return", RunKind.REBALANCE: "move"}.get(plan.run_kind, "are replaced")
-    rest = f"{part.capacity_after} of {part.demand} wanted replicas are available afterwards"
-    if plan.run_kind.about_names:
-        return f"{part.application}: {names} record set{'' if names == 1 else 's'}"
-    moved = f"{part.replaced} of {part.lost} replicas {verb}" if part.lost else "no replicas to replace"
-    return (
-        f"{part.application}: {moved}, {rest}; "
-        f"{names} record set{'' if names == 1 else 's'} change{'s' if names == 1 else ''}"
-    )
 
 
 def blast_radius(plan: Plan, policy: Policy) -> tuple[str, ...]:

@@ -172,20 +172,6 @@ def _bounded(fleet: FleetView, free: FreeCapacity, make: Callable[[], Applicatio
     return part
 
 
-def what_if(snapshot: Snapshot, policy: Policy, *domains: Domain) -> Plan:
-    """The evacuation plan for the case that every cluster of these domains is DOWN. Assumes nothing else (I25)."""
-    sources = tuple(
-        dict.fromkeys(entry.name for domain in domains for entry in policy.fleet.clusters_in(domain))
-    )
-    return plan(
-        snapshot,
-        policy,
-        PlanRequest(
-            run_kind=RunKind.EVACUATION, domain=all_of(domains), sources=sources, assume_down=sources
-        ),
-    )
-
-
 def all_of(domains: Sequence[Domain]) -> Domain:
     """One domain that names several, for display."""
     if len(domains) == 1:

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -15,7 +15,6 @@ from failover.model.api import ENTRIES_MAX, Page
 from failover.model.ports import Store, StoreReader
 from failover.store.reader import open_reader
 
-T = TypeVar("T")
 SHARED_S = 0.2
 """Those who watch get the same reading for this long."""
 

@@ -12,9 +12,9 @@ import dns.exception
 import dns.message
 import pytest
 
-from failover.lab.nameserver import new_key
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
 from failover.model.zones import NameServer
+from tests.support.tsig import new_key
 
 from .worlds import (
     APEX,

@@ -19,10 +19,10 @@ from failover.dnszones.rfc2136.tsig_key import load_key, parse_key
 from failover.dnszones.rfc2136.zone import RFC2136Zone
 from failover.dnszones.wire.answers import read_found
 from failover.dnszones.wire.names import fence_name, fence_of, fence_rdata
-from failover.lab.nameserver import new_key
 from failover.model.errors import FencedOff, LocalFault, Rejected, TargetError, Unavailable
 from failover.model.fences import UNREADABLE_OWNER
 from failover.model.policy import Fleet, Policy
+from tests.support.tsig import new_key
 
 from .worlds import SHOP, LabWorld, LoopClock, Writer, create, record, until_effective, values_at, write_key
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from failover.lab.nameserver import new_key
 from failover.model.errors import LocalFault
+from tests.support.tsig import new_key
 
 from .worlds import SHOP, PairWorld, Writer, create, record, values_at, write_key
 

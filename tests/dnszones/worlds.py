@@ -23,7 +23,7 @@ import dns.zone
 
 from failover.dnszones import open_zone
 from failover.dnszones.rfc2136.zone import RFC2136Zone
-from failover.lab.nameserver import Faults, NameServer, empty_zone, new_key
+from failover.lab.nameserver import Faults, NameServer, empty_zone
 from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.service_account import Account
 from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
@@ -42,6 +42,7 @@ from failover.model.zones import Zone
 from tests.servers.bind import BindPair
 from tests.servers.pairs import Pair
 from tests.support.providers import Route53Console
+from tests.support.tsig import new_key
 
 APEX = "example.test"
 ZONE = ZoneName("example-test")

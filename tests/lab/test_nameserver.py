@@ -17,8 +17,9 @@ import dns.tsig
 import dns.update
 import pytest
 
-from failover.lab.nameserver import Content, NameServer, empty_zone, new_key
+from failover.lab.nameserver import Content, NameServer, empty_zone
 from failover.lab.nameserver.content import with_records
+from tests.support.tsig import new_key
 
 APEX = dns.name.from_text("example.test")
 

@@ -15,7 +15,6 @@ from failover.model.policy import Mode, OnShortage, PlacementRule, Spread, Strat
 from failover.model.schedule import Window
 from failover.model.snapshot import Reservation
 from failover.model.verdict import VerdictKind
-from failover.planner import what_if
 from tests.planner.fleet import (
     EAST,
     NORTH,
@@ -30,6 +29,7 @@ from tests.planner.fleet import (
     state,
     workload,
 )
+from tests.planner.what_if import what_if
 
 SCALER = Autoscaler(name="web", min_replicas=2, max_replicas=20, resource_version="1")
 GPU = "example.com/gpu"

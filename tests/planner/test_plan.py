@@ -9,7 +9,7 @@ from failover.model.inventory import Demand
 from failover.model.plan import Plan, RunKind
 from failover.model.steps import ChangeRecordsStep, ScaleStep
 from failover.model.verdict import VerdictKind
-from failover.planner import blast_radius, check_assumptions, explain_placement, plan, what_if, widen
+from failover.planner import blast_radius, check_assumptions, plan, widen
 from tests.planner.fleet import (
     EAST,
     NOW,
@@ -23,6 +23,7 @@ from tests.planner.fleet import (
     ref,
     state,
 )
+from tests.planner.what_if import what_if
 
 
 def test_a_plan_survives_the_codec_and_keeps_its_hash() -> None:
@@ -127,20 +128,14 @@ def test_needs_name_only_steps_of_the_plan_and_come_after_them() -> None:
 def test_placement_is_explained_in_sentences() -> None:
     world = World(applications=[application(), application("blog", dns=())]).cordon("north")
     world.hold("east", state(ref(), 6), room=8)
-    sentences = explain_placement(world.lose("west"))
-    assert sentences[0] == (
-        "shop: 6 of 6 replicas are replaced, 18 of 18 wanted replicas are available afterwards; "
-        "1 record set changes"
-    )
-    assert any(
-        sentence.startswith("shop: deployment/shop/web in east 6 -> 12: keeps 6, takes 6: ")
-        for sentence in sentences
-    )
-    assert "shop: north takes no replicas: north is cordoned (north by ada: upgrade)" in sentences
-    assert any(
-        sentence.startswith("blog is left out: the remaining clusters would carry 14 of 18")
-        for sentence in sentences
-    )
+    parts = {str(part.application): part for part in world.lose("west").applications}
+    shop, refusal = parts["shop"], parts["blog"].left_out
+    assert (shop.replaced, shop.lost, shop.capacity_after, shop.demand) == (6, 6, 18, 18)
+    east = next(row for row in shop.placements if row.cluster == "east")
+    assert east.reason.startswith("keeps 6, takes 6: ")
+    assert "north takes no replicas: north is cordoned (north by ada: upgrade)" in shop.notes
+    assert refusal is not None
+    assert refusal.sentence.startswith("the remaining clusters would carry 14 of 18")
 
 
 def test_the_blast_radius_is_told_in_numbers() -> None:

@@ -18,8 +18,9 @@ from failover.model.snapshot import Snapshot
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 from failover.model.zones import Publish
-from failover.planner import survivability, what_if
+from failover.planner import survivability
 from tests.dnszones.worlds import CloudDNSWorld, LoopClock, Route53World
+from tests.planner.what_if import what_if
 from tests.support.policies import NAME
 
 from .owners import ADDRESSES, Owner, Row, alias, host, mark, steering, valued, weighted_items

@@ -6,6 +6,6 @@ each other.
 
 from failover.lab.nameserver.content import Content, empty_zone
 from failover.lab.nameserver.faults import Faults
-from failover.lab.nameserver.server import NameServer, new_key
+from failover.lab.nameserver.server import NameServer
 
-__all__ = ["Content", "Faults", "NameServer", "empty_zone", "new_key"]
+__all__ = ["Content", "Faults", "NameServer", "empty_zone"]

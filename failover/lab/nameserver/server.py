@@ -1,7 +1,6 @@
 """The lab name server: its sockets, the current version of its zones, and its secondaries."""
 
 import asyncio
-import os
 import time
 from collections.abc import Iterable
 
@@ -20,11 +19,6 @@ TCP_IDLE_S = 120.0
 """Longer than any scenario freezes a controller, so that its open connection still works when it wakes up."""
 
 UDP_PAYLOAD_MAX = 1232
-
-
-def new_key(name: str = "failover-lab", algorithm: str = "hmac-sha256") -> dns.tsig.Key:
-    """A TSIG key with a fresh secret of 256 bits."""
-    return dns.tsig.Key(dns.name.from_text(name), os.urandom(32), dns.name.from_text(algorithm))
 
 
 class NameServer:

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from failover.model.deletion import holds_data, runs_pods
 from failover.model.ids import ApplicationName, ClusterName, StepId
-from failover.model.objects import ObjectAction, Standing
+from failover.model.objects import ClusterObjects, ObjectAction, Standing
 from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
@@ -154,49 +154,40 @@ def _refusal_if_operator_goes(name: ApplicationName, fates: Fates) -> Refusal | 
     return None
 
 
+def _unless_overridden(fleet: FleetView, code: str, sentence: str, name: ApplicationName) -> Refusal | None:
+    refusal = Refusal(code=code, sentence=sentence, application=name, overridable=True)
+    return None if fleet.overridden(refusal) else refusal
+
+
+def _readings_with_deletions(fleet: FleetView, rows: list[ObjectRow]) -> list[ClusterObjects]:
+    deleted = [row for row in rows if row.action is ObjectAction.DELETE and row.standing is Standing.SAME]
+    clusters = {row.cluster for row in deleted}
+    return [reading for reading in fleet.snapshot.objects if reading.cluster in clusters]
+
+
 def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
     """Why nothing may be pruned yet: pods of an earlier version may still run."""
-    clusters = {
-        row.cluster for row in rows if row.action is ObjectAction.DELETE and row.standing is Standing.SAME
-    }
     facts = [
         sentence
-        for reading in fleet.snapshot.objects
-        if reading.cluster in clusters
+        for reading in _readings_with_deletions(fleet, rows)
         for application, sentence in reading.removal.behind
         if application == name
     ]
     if not facts:
         return None
-    refusal = Refusal(
-        code="needed",
-        sentence=f"pods of an earlier version may need these objects: {some(facts, 2)}; `failover deploy {name}` first",
-        application=name,
-        overridable=True,
+    sentence = (
+        f"pods of an earlier version may need these objects: {some(facts, 2)}; `failover deploy {name}` first"
     )
-    return None if fleet.overridden(refusal) else refusal
+    return _unless_overridden(fleet, "needed", sentence, name)
 
 
 def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
     """Why the objects must stay: they may have moved to manifests that cannot be read."""
-    clusters = {
-        row.cluster for row in rows if row.action is ObjectAction.DELETE and row.standing is Standing.SAME
-    }
-    unread = {
-        one
-        for reading in fleet.snapshot.objects
-        if reading.cluster in clusters
-        for one in reading.removal.unread
-    }
+    unread = {one for reading in _readings_with_deletions(fleet, rows) for one in reading.removal.unread}
     if not unread:
         return None
-    refusal = Refusal(
-        code="needed",
-        sentence=f"the manifests of {some(sorted(unread), 3)} cannot be read, and may name these objects: see `failover validate`",
-        application=name,
-        overridable=True,
-    )
-    return None if fleet.overridden(refusal) else refusal
+    sentence = f"the manifests of {some(sorted(unread), 3)} cannot be read, and may name these objects: see `failover validate`"
+    return _unless_overridden(fleet, "needed", sentence, name)
 
 
 def _published(fleet: FleetView, application: Application, clusters: set[ClusterName]) -> Refusal | None:
@@ -213,13 +204,8 @@ def _published(fleet: FleetView, application: Application, clusters: set[Cluster
             found.append(f"{name.label} (to {where})")
     if not found:
         return None
-    refusal = Refusal(
-        code="published",
-        sentence=f"clients are still sent there by {'; '.join(found)}: remove these records from the policy and the zone first",
-        application=application.name,
-        overridable=True,
-    )
-    return None if fleet.overridden(refusal) else refusal
+    sentence = f"clients are still sent there by {'; '.join(found)}: remove these records from the policy and the zone first"
+    return _unless_overridden(fleet, "published", sentence, application.name)
 
 
 def _refusal_if_still_needed(
@@ -234,10 +220,5 @@ def _refusal_if_still_needed(
     }
     if not users:
         return None
-    refusal = Refusal(
-        code="needed",
-        sentence=f"{some(sorted(users), 2)}: change or delete that first",
-        application=name,
-        overridable=True,
-    )
-    return None if fleet.overridden(refusal) else refusal
+    sentence = f"{some(sorted(users), 2)}: change or delete that first"
+    return _unless_overridden(fleet, "needed", sentence, name)

@@ -204,31 +204,6 @@ class Builder:
             patience_s=patience_s,
         )
 
-    def change_records(
-        self,
-        fleet: FleetView,
-        zone: ZoneName,
-        changes: tuple[RecordChange, ...],
-        *,
-        traffic_percent: int | None = None,
-        needs: Iterable[StepId] = (),
-        reason: str,
-        adopt: bool = False,
-    ) -> ChangeRecordsStep:
-        """Change all of the application's names in one zone atomically."""
-        return ChangeRecordsStep(
-            id=StepId(f"records:{self.application}:{zone}:{_short([change.after for change in changes])}"),
-            application=self.application,
-            phase=Phase.DNS_CHANGE,
-            zone=zone,
-            changes=changes,
-            traffic_percent=traffic_percent,
-            needs=tuple(needs),
-            reason=reason,
-            adopt=adopt,
-            patience_s=fleet.policy.zone(zone).patience_s,
-        )
-
     def change_records_in_parts(
         self,
         fleet: FleetView,
@@ -240,21 +215,24 @@ class Builder:
         reason: str,
         adopt: bool = False,
     ) -> tuple[ChangeRecordsStep, ...]:
-        """One atomic change if the provider can hold it; otherwise several in sequence, removals last."""
+        """Changes the names of one zone atomically if the provider can hold that; otherwise several in sequence, removals last."""
         entry = fleet.policy.zone(zone)
         parts = in_parts(changes, CAPABILITIES[entry.provider], absolute_name(entry.apex))
         steps: list[ChangeRecordsStep] = []
         for number, part in enumerate(parts, start=1):
             counted = f" (part {number} of {len(parts)}: too large for one atomic change)"
             steps.append(
-                self.change_records(
-                    fleet,
-                    zone,
-                    part,
+                ChangeRecordsStep(
+                    id=StepId(f"records:{self.application}:{zone}:{_short([one.after for one in part])}"),
+                    application=self.application,
+                    phase=Phase.DNS_CHANGE,
+                    zone=zone,
+                    changes=part,
                     traffic_percent=traffic_percent,
                     needs=(*needs, *ids(steps[-1:])),
                     reason=reason + (counted if len(parts) > 1 else ""),
                     adopt=adopt,
+                    patience_s=entry.patience_s,
                 )
             )
         return tuple(steps)
