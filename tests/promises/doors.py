@@ -176,7 +176,7 @@ async def listening(release: Path, state: Path, policies: Path) -> AsyncIterator
 async def name_servers(release: Path, key_file: Path) -> AsyncIterator[list[int]]:
     """Two name servers that hold what the release's zones held, fences included; their ports. Nothing else is asked or told."""
     server_type = inside("NameServer", "lab.nameserver")
-    key = inside("new_key", "lab.nameserver")()
+    key = inside("new_key", "lab.nameserver", "tests.support.tsig")()
     zones = json.loads((release / "zones.json").read_text())
     contents = [
         inside("empty_zone", "lab.nameserver")(row["apex"], name_servers=("ns1", "ns2")) for row in zones
