@@ -154,8 +154,8 @@ def _refusal_if_operator_goes(name: ApplicationName, fates: Fates) -> Refusal | 
     return None
 
 
-def _unless_overridden(fleet: FleetView, code: str, sentence: str, name: ApplicationName) -> Refusal | None:
-    refusal = Refusal(code=code, sentence=sentence, application=name, overridable=True)
+def _needed(fleet: FleetView, name: ApplicationName, sentence: str) -> Refusal | None:
+    refusal = Refusal(code="needed", sentence=sentence, application=name, overridable=True)
     return None if fleet.overridden(refusal) else refusal
 
 
@@ -178,7 +178,7 @@ def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[Objec
     sentence = (
         f"pods of an earlier version may need these objects: {some(facts, 2)}; `failover deploy {name}` first"
     )
-    return _unless_overridden(fleet, "needed", sentence, name)
+    return _needed(fleet, name, sentence)
 
 
 def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
@@ -187,7 +187,7 @@ def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[Objec
     if not unread:
         return None
     sentence = f"the manifests of {some(sorted(unread), 3)} cannot be read, and may name these objects: see `failover validate`"
-    return _unless_overridden(fleet, "needed", sentence, name)
+    return _needed(fleet, name, sentence)
 
 
 def _published(fleet: FleetView, application: Application, clusters: set[ClusterName]) -> Refusal | None:
@@ -205,7 +205,8 @@ def _published(fleet: FleetView, application: Application, clusters: set[Cluster
     if not found:
         return None
     sentence = f"clients are still sent there by {'; '.join(found)}: remove these records from the policy and the zone first"
-    return _unless_overridden(fleet, "published", sentence, application.name)
+    refusal = Refusal(code="published", sentence=sentence, application=application.name, overridable=True)
+    return None if fleet.overridden(refusal) else refusal
 
 
 def _refusal_if_still_needed(
@@ -221,4 +222,4 @@ def _refusal_if_still_needed(
     if not users:
         return None
     sentence = f"{some(sorted(users), 2)}: change or delete that first"
-    return _unless_overridden(fleet, "needed", sentence, name)
+    return _needed(fleet, name, sentence)
