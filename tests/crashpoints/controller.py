@@ -39,9 +39,8 @@ def _wait_less() -> None:
 
 
 def _watch_what_is_opened(points: Points) -> None:
-    from failover.controller import adapters
-
-    real = adapters.open_ports
+    from failover.cli import controller_process
+    from failover.controller.adapters import open_ports as real
 
     async def open_ports(*arguments: Any, **named: Any) -> Any:
         opened = await real(*arguments, **named)
@@ -53,7 +52,7 @@ def _watch_what_is_opened(points: Points) -> None:
         watch_connections(points)
         return opened
 
-    adapters.open_ports = open_ports
+    controller_process.open_ports = open_ports  # type: ignore[attr-defined]
 
 
 if __name__ == "__main__":
