@@ -52,7 +52,7 @@ test-all: test test-slow ## also the tests with real servers and labs, as CI run
 test-slow: test-servers # tests with real servers, labs, and tests that compute for long
 	$(PYTEST) --suite slow
 
-test-long: test-servers ## what does not fit into CI: installations into clusters, mutants, a long simulated world
+test-long: test-servers ## what does not fit into CI: installations, runbooks, crash points, lab scenarios, mutants
 	$(PYTEST) --suite long
 	$(if $(PYTEST_ARGS),,$(MAKE) --no-print-directory simulate SEEDS=1..1 HOURS=2)
 

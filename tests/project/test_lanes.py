@@ -39,7 +39,7 @@ def test_the_longest_entry_decides_the_suite_and_a_server_is_never_quick() -> No
     assert suite_of("tests/health/test_a.py::test_x", needs_server=False) is Suite.QUICK
     assert suite_of("tests/health/test_a.py::test_x", needs_server=True) is Suite.SLOW
     assert suite_of("tests/install/test_a.py::test_x", needs_server=True) is Suite.LONG
-    assert suite_of("tests/docs/test_pages.py::test_planned_drain", needs_server=False) is Suite.SLOW
+    assert suite_of("tests/docs/test_pages.py::test_planned_drain", needs_server=False) is Suite.LONG
     assert suite_of("tests/docs/test_pages.py::test_every_line", needs_server=False) is Suite.QUICK
 
 
