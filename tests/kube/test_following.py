@@ -14,11 +14,12 @@ import pytest
 
 from failover.kube import follower, tables
 from failover.kube.cluster import MERGE, KubeCluster
+from failover.kube.connection.responses import NoAnswer
 from failover.kube.objects import list_path, object_path
 from failover.kube.reader import Reader
 from failover.kube.tables import TooManyPods, differences
 from failover.lab.free_ports import free_ports
-from failover.model.errors import TargetError
+from failover.model.errors import OutcomeUnknown, TargetError
 from failover.model.policy import WorkloadRef
 from tests.kube.between import Between, between
 from tests.kube.places import WEB, open_with, the_lab
@@ -64,9 +65,13 @@ async def until(holds: Callable[[], object]) -> None:
 
 
 async def scale(cluster: KubeCluster, replicas: int, ref: WorkloadRef = WEB) -> None:
-    await cluster._transport.send(
-        "PATCH", f"{object_path(ref)}/scale", {"spec": {"replicas": replicas}}, content_type=MERGE
-    )
+    """Sends it again until the server answers in time."""
+    path, body = f"{object_path(ref)}/scale", {"spec": {"replicas": replicas}}
+    async with asyncio.timeout(PATIENCE_S):
+        while True:
+            with suppress(NoAnswer, OutcomeUnknown):
+                await cluster._transport.send("PATCH", path, body, content_type=MERGE)
+                return
 
 
 async def settle(cluster: KubeCluster, replicas: int) -> None:
