@@ -64,21 +64,24 @@ async def until(holds: Callable[[], object]) -> None:
             await asyncio.sleep(0.05)
 
 
-async def scale(cluster: KubeCluster, replicas: int, ref: WorkloadRef = WEB) -> None:
-    """Sends it again until the server answers in time."""
-    path, body = f"{object_path(ref)}/scale", {"spec": {"replicas": replicas}}
+async def answered(request: Callable[[], Awaitable[Any]]) -> Any:
+    """Repeats a request until its answer comes in time."""
     async with asyncio.timeout(PATIENCE_S):
         while True:
             with suppress(NoAnswer, OutcomeUnknown):
-                await cluster._transport.send("PATCH", path, body, content_type=MERGE)
-                return
+                return await request()
+
+
+async def scale(cluster: KubeCluster, replicas: int, ref: WorkloadRef = WEB) -> None:
+    path, body = f"{object_path(ref)}/scale", {"spec": {"replicas": replicas}}
+    await answered(lambda: cluster._transport.send("PATCH", path, body, content_type=MERGE))
 
 
 async def settle(cluster: KubeCluster, replicas: int) -> None:
     await scale(cluster, replicas)
     async with asyncio.timeout(PATIENCE_S):
         while True:
-            pods = (await cluster._transport.get("/api/v1/namespaces/shop/pods"))["items"]
+            pods = (await answered(lambda: cluster._transport.get("/api/v1/namespaces/shop/pods")))["items"]
             if (
                 [one["status"]["phase"] for one in pods]
                 == ["Running"] * replicas
@@ -93,7 +96,7 @@ async def followed(way: Between, interval_s: float = 2.0) -> follower.Follower:
         [WEB], interval_s, way.told.append, lambda error: way.told.append(f"defect: {error!r}")
     )
     found.full_list_at = float("inf")
-    await way.cluster.inventory([WEB])
+    await answered(lambda: way.cluster.inventory([WEB]))
     return found
 
 

@@ -191,6 +191,12 @@ def test_the_first_policy_comes_by_a_local_push_and_commands_work_without_a_cont
         shop.lab.kill("controller")
         assert "has a pushed policy" in shop.failover("run").stderr
         shutil.rmtree(shop.lab.policies)
-        shop.follow(["failover policy history", "failover drain north --yes", "failover dns status"])
+        shop.follow(["failover policy history"])
+        # Without a controller one round of probes decides. A late answer makes a survivor unknown, and the drain is refused.
+        deadline = time.monotonic() + 300
+        while (drained := shop.failover("drain", "north", "--yes")).returncode == exits.REFUSED:
+            assert time.monotonic() < deadline, drained.stderr
+        assert drained.returncode == exits.DONE, drained.stdout + drained.stderr
+        shop.follow(["failover dns status"])
     finally:
         shop.lab.stop()
