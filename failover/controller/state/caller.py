@@ -1,4 +1,4 @@
-"""Who gives a command, and by which way."""
+"""The caller of a command, and the channel by which it arrived."""
 
 import json
 from dataclasses import dataclass, replace
