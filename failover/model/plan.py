@@ -12,6 +12,7 @@ from failover.model.objects import ObjectAction, ObjectRef, Readiness, Standing
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet
+from failover.model.resting import RestingReplicas
 from failover.model.steps import (
     Phase,
     ScaleStep,
@@ -105,7 +106,7 @@ class Placement:
     rule: str = ""
     would_change: str = ""
     own: int | None = later(None)
-    """The cluster's replicas without those that moves have added or removed, where the plan settles that."""
+    """The cluster's resting replicas, in the rows of a failback, a `sync` and a deploy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -212,6 +213,8 @@ class Plan:
     """It deploys the version before the last."""
     reached: tuple[ClusterName, ...] = later(())
     """Clusters that were UNKNOWN because too few vantages voted, while every vantage that voted reached them."""
+    resting: tuple[RestingReplicas, ...] | None = later(None)
+    """The resting replicas of the workloads that it changes; None in plans of older releases."""
 
     @cached_property
     def served(self) -> frozenset[ClusterName]:

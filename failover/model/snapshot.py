@@ -10,6 +10,7 @@ from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Relea
 from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName, RecordSet, ZoneState
+from failover.model.resting import RestingRecords
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 
@@ -64,65 +65,6 @@ class Reservation:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Prepared:
-    """Replicas of one workload in one cluster that were started on suspicion, and that no run has claimed yet.
-
-    `before`: replicas without them; `after`: with them. `minimum_before`: `minReplicas` of the autoscaler that owns the
-    workload, before it was raised for them; None if it was not.
-    """
-
-    application: ApplicationName
-    before: int
-    after: int
-    minimum_before: int | None = None
-
-    @property
-    def replicas(self) -> int:
-        return self.after - self.before
-
-
-PreparedReplicas = Mapping[tuple[ClusterName, WorkloadRef], Prepared]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FormerLimits:
-    """An autoscaler's limits before runs raised them. `minimum_set`, `maximum_set`: the values that they set instead."""
-
-    minimum: int
-    minimum_set: int
-    maximum: int | None = None
-    maximum_set: int | None = None
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Holding:
-    """One workload in one cluster, where moves have changed its replicas or left them behind.
-
-    `own`: its replicas without our changes. `set_to`: with them. `left`: a move has left the cluster, and no failback has returned.
-    `dropped`: own replicas of a cluster that was left, whose substitutes a deploy has removed since.
-    """
-
-    application: ApplicationName
-    own: int
-    set_to: int
-    left: bool = False
-    dropped: int = 0
-    limits: FormerLimits | None = None
-
-    @property
-    def added(self) -> int:
-        """Below 0 for replicas that our runs have removed."""
-        return self.set_to - self.own
-
-    def is_set_back(self, wanted: int) -> bool:
-        """Whether somebody else has changed the replicas against our change."""
-        return wanted < self.set_to if self.added > 0 else self.added < 0 and wanted > self.set_to
-
-
-Holdings = Mapping[tuple[ClusterName, WorkloadRef], Holding]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class OtherVersion:
     """Objects of an application that a cluster got in another version than the intended one.
 
@@ -161,10 +103,10 @@ class Snapshot:
     """Applications with an unfinished run, and that run."""
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     """Clusters from which finished runs moved an application away. What its workloads still ask for there need not run elsewhere."""
-    holdings: Holdings = field(default_factory=dict)
-    """The replicas that our runs have added or removed."""
-    suspected: PreparedReplicas = field(default_factory=dict)
-    """Those of `prepared` whose loss has not come. Automation removes them."""
+    resting: RestingRecords = field(default_factory=dict)
+    """The resting replicas of the workloads that runs have changed, and that are not back at them."""
+    suspected: frozenset[ApplicationName] = frozenset()
+    """Applications with replicas that were prepared for a loss which has not come. Automation removes those."""
     written: tuple[RecordSet, ...] = ()
     """Each record set as the last run wrote it, in any zone."""
     other_versions: Mapping[tuple[ClusterName, ApplicationName], OtherVersion] = field(default_factory=dict)
@@ -180,8 +122,6 @@ class Snapshot:
     """The time window that is in force now, by application."""
     deployed_limits: Mapping[tuple[ClusterName, WorkloadRef], tuple[int, int]] = field(default_factory=dict)
     """(minReplicas, maxReplicas) of autoscalers that were deployed after runs had added replicas. A failback ends at these."""
-    prepared: PreparedReplicas = field(default_factory=dict)
-    """Replicas that were started on suspicion, for the next evacuation to claim."""
     releases: tuple[Release, ...] = ()
     """The objects of each application: in its intended version, or as a deploy shall bring them."""
     unproven: frozenset[tuple[ApplicationName, str]] = frozenset()

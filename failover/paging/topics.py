@@ -28,6 +28,7 @@ CONSEQUENCES = frozenset(
             "too-few-replicas",
         ),
         *("store-member", "standby"),
+        *("misplaced-replicas", "stuck-replicas"),
         *("surplus-replicas", "name-lacks", "uneven", "owed", "zone", "no-dissent"),
     }
 )

@@ -14,10 +14,12 @@ from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, Workload, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordSet, RecordType, ZoneState
-from failover.model.snapshot import Displacement, Holding, Holdings, Snapshot
+from failover.model.resting import Spares
+from failover.model.snapshot import Displacement, Snapshot
 from failover.model.verdict import SignalState, Verdict, VerdictKind
 from failover.planner.objects.creation import Creations, creations, with_empty_workloads
 from failover.planner.objects.residents import as_empty, companions, is_resident, on_standby
+from failover.planner.target.cluster_replicas import OpenMoves, spare_replicas
 from failover.policy.released import with_releases
 
 
@@ -30,6 +32,7 @@ class FleetView:
     `behind_probe`: running workloads whose Service the cluster's own probe asks. Without their pods it would look down.
     `standby`: the true states of webhook servers in standby clusters, which `states` shows as empty. `residents`: all workloads
     that webhooks need. `keep_one`: running workloads that a rebalancing must not empty: those behind a probe, and residents.
+    `spares`: replicas of ours that no open move needs. `outside_windows`: as written, the applications that are in a time window.
     `overrides_used`: rules that would have refused something and that a person overrode; filled while the plan is made.
     """
 
@@ -53,14 +56,16 @@ class FleetView:
     residents: frozenset[WorkloadRef] = frozenset()
     keep_one: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()
     creations: Creations = field(default_factory=Creations)
-    holdings: Mapping[WorkloadRef, Mapping[ClusterName, Holding]] = field(default_factory=dict)
+    moves: OpenMoves = field(default_factory=OpenMoves)
+    spares: Spares = field(default_factory=dict)
+    outside_windows: Mapping[ApplicationName, Application] = field(default_factory=dict)
     releases: Mapping[ApplicationName, Release] = field(default_factory=dict)
     unproven: Mapping[ApplicationName, str] = field(default_factory=dict)
     overrides_used: set[str] = field(default_factory=set)
 
-    def holdings_of(self, workload: WorkloadRef) -> Mapping[ClusterName, Holding]:
-        """The clusters in which moves have changed or left the workload."""
-        return self.holdings.get(workload, {})
+    def as_written(self, application: Application) -> Application:
+        """The application without the weights and groups of a time window."""
+        return self.outside_windows.get(application.name, application)
 
     def overridden(self, refusal: Refusal) -> bool:
         """Whether a person overrode the refusal by name. Ask only for a refusal that would stand otherwise."""
@@ -152,16 +157,18 @@ class FleetView:
 
     def is_to_be_created(self, cluster: ClusterName, workload: WorkloadRef) -> bool:
         """Whether the cluster lacks a workload that `states` shows with 0 replicas."""
-        seen = self.inventories.get(cluster)
-        state = seen.workload(workload) if seen is not None else None
+        state = self.read_state(cluster, workload)
         return state is None or not state.exists
 
-    def prepared(self, cluster: ClusterName, workload: WorkloadRef) -> int:
-        """Replicas of it that were started there on suspicion, and still stand."""
-        found, state = self.snapshot.prepared.get((cluster, workload)), self.state(cluster, workload)
-        return (
-            found.replicas if found is not None and state is not None and state.wanted >= found.after else 0
-        )
+    def read_state(self, cluster: ClusterName, workload: WorkloadRef) -> WorkloadState | None:
+        """The workload as the inventory has it, also if it does not exist."""
+        seen = self.inventories.get(cluster)
+        return seen.workload(workload) if seen is not None else None
+
+    def spare(self, cluster: ClusterName, workload: WorkloadRef) -> int:
+        """Replicas of ours there that no open move needs, such as those that were started on suspicion."""
+        found = self.spares.get((cluster, workload))
+        return found.replicas if found is not None else 0
 
     def was_inspected(self, cluster: ClusterName, workload: WorkloadRef) -> bool:
         """An inventory says whether the workload exists there. False for a placement that the policy has just added."""
@@ -191,11 +198,9 @@ class FleetView:
     def just_started(self, application: Application, cluster: ClusterName) -> bool:
         """Whether runs started the application in an empty cluster so lately that failures of its probe say nothing yet."""
         refs = application.workloads_at(cluster)
-        prepared = [
-            found for ref in refs if (found := self.snapshot.prepared.get((cluster, ref))) is not None
-        ]
+        spare = [found for ref in refs if (found := self.spares.get((cluster, ref))) is not None]
         running = sum(bool(state and state.wanted) for state in (self.state(cluster, ref) for ref in refs))
-        if prepared and len(prepared) >= running and not any(found.before for found in prepared):
+        if spare and len(spare) >= running and not any(found.before for found in spare):
             return True
         timing = self.policy.fleet.timing
         lately = self.snapshot.now.wall - timedelta(seconds=timing.evidence_max_age_s + timing.confirm_s)
@@ -228,7 +233,9 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
     """Index the snapshot. Time windows that hold now are applied to the policy."""
     if request.run_kind is RunKind.DEPLOY:
         policy = with_releases(policy, snapshot.releases)
-    policy = in_windows(policy, dict(snapshot.windows))
+    windows = dict(snapshot.windows)
+    outside_windows = {one.name: one for one in policy.applications if one.name in windows} if windows else {}
+    policy = in_windows(policy, windows)
     if "shed" in request.overrides:
         policy = shedding(policy)
     inventories = {inventory.cluster: inventory for inventory in snapshot.inventories}
@@ -250,6 +257,8 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
     }
     made = creations(snapshot, states, request, policy.fleet.timing.inventory_max_age_s)
     entries = {entry.name: entry for entry in policy.fleet.clusters}
+    moves = OpenMoves(away=snapshot.away, records=snapshot.resting)
+    failing = {name for name, verdict in verdicts.items() if verdict.kind.no_longer_serves}
     fleet = FleetView(
         snapshot=snapshot,
         policy=policy,
@@ -276,18 +285,15 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
             if state.addresses and state.wanted and _is_probed(entries.get(place[0]), state.addresses)
         ),
         creations=made,
-        holdings=_by_workload(snapshot.holdings),
+        moves=moves,
+        spares=spare_replicas(
+            moves, policy.applications, inventories, snapshot.now, failing.union(request.sources)
+        ),
+        outside_windows=outside_windows,
         releases={release.application: release for release in snapshot.releases},
         unproven=dict(sorted(snapshot.unproven)),
     )
     return _with_residents(fleet)
-
-
-def _by_workload(holdings: Holdings) -> dict[WorkloadRef, dict[ClusterName, Holding]]:
-    found: dict[WorkloadRef, dict[ClusterName, Holding]] = {}
-    for (cluster, workload), held in holdings.items():
-        found.setdefault(workload, {})[cluster] = held
-    return found
 
 
 def _with_residents(fleet: FleetView) -> FleetView:

@@ -175,7 +175,7 @@ def measure_loss(
         elif state and fleet.carries(rule.cluster):
             kept += state.wanted - replicas_in(waiting.get(rule.cluster, ()))
         elif state and (rule.cluster, application.name) not in fleet.snapshot.away:
-            others += state.wanted - fleet.prepared(rule.cluster, workload.ref)
+            others += state.wanted - fleet.spare(rule.cluster, workload.ref)
     demand = fleet.demands.get((application.name, workload.ref))
     if demand is None:
         return Loss(replicas=ready, demand=kept + ready, kept=kept, unknown=unknown)
@@ -197,7 +197,7 @@ def _not_replaced(fleet: FleetView, application: Application, workload: Workload
     for rule in workload.placement:
         state = fleet.state(rule.cluster, workload.ref)
         if rule.cluster not in fleet.sources:
-            total -= fleet.prepared(rule.cluster, workload.ref)
+            total -= fleet.spare(rule.cluster, workload.ref)
         elif state is not None and (rule.cluster, application.name) not in fleet.snapshot.away:
             total += state.wanted
     return max(0, total)

@@ -1,9 +1,7 @@
 """Entry of the planner: makes the plan of an evacuation, steering, drain, failback, rebalancing or zone repair."""
 
-from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from functools import partial
 
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.objects import Standing
@@ -11,20 +9,18 @@ from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
 from failover.model.reasons import Refusal
-from failover.model.resources import Resources
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.verdict import VerdictKind
 from failover.planner.deploy import plan_deploy
 from failover.planner.explain import totals
-from failover.planner.failback.failback import plan_failback
-from failover.planner.failback.returns import displaced
+from failover.planner.failback.jointly import plan_returns
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.losses import placement_requests
 from failover.planner.objects.creation import create_before_scale
 from failover.planner.objects.removal import plan_removal
 from failover.planner.objects.residents import keep_residents
-from failover.planner.placement.free_capacity import FreeCapacity
+from failover.planner.placement.free_room import free_room
 from failover.planner.preparation import only_additions
 from failover.planner.rebalance import plan_rebalance
 from failover.planner.records.record_changes import clusters_behind
@@ -33,6 +29,7 @@ from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
 from failover.planner.steps.split import within_share
+from failover.planner.target.recording import resting_rows
 from failover.planner.targets import target_refusal, target_refusals
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import place_together
@@ -49,7 +46,7 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
         return plan_names(fleet)
     refusals = _run_refusals(fleet)
     if request.run_kind is RunKind.FAILBACK:
-        return _failback(fleet, free_room(fleet, ()), refusals)
+        return _failback(fleet, refusals)
     if request.run_kind.removes_objects:
         return _assemble(fleet, (), plan_removal(fleet), refusals)
     concerned = () if refusals else _concerned(fleet)
@@ -124,52 +121,9 @@ def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[
     return [settled[application.name] for application in concerned]
 
 
-def free_room(fleet: FleetView, concerned: tuple[ApplicationName, ...]) -> FreeCapacity:
-    """Free capacity of every cluster, less all replicas that have no node yet, ours or not, and
-    less those that unfinished runs will ask for.
-
-    Replicas that a run has planned and not yet ordered stay available to a plan for the same application: it replaces
-    that part of the run. Where a cluster grows, replicas that found no node wait for new ones, and take their room.
-    """
-    assumed = {name: entry.assumed_free for name, entry in fleet.entries.items() if entry.assumed_free}
-    if "no-capacity" in fleet.request.overrides:
-        empty = [name for name, inventory in fleet.inventories.items() if inventory.capacity_unknown]
-        assumed = dict.fromkeys(empty, _asked_in_sources(fleet)) | assumed
-    free = FreeCapacity(fleet.inventories, assumed)
-    coming = [
-        (cluster, state, state.asked - state.counted if cluster in assumed else state.arriving)
-        for (cluster, _), state in fleet.states.items()
-        if state.exists
-    ]
-    coming += [
-        (item.cluster, state, item.replicas)
-        for item in fleet.snapshot.reserved
-        if (state := fleet.state(item.cluster, item.workload)) is not None
-        and (item.sent or item.application not in concerned)
-    ]
-    for cluster, state, replicas in coming:
-        fits = min(replicas, free.places(cluster, state.requests, state.scheduling)) if replicas > 0 else 0
-        if fits:
-            free.take(cluster, state.requests, fits, state.scheduling)
-    return free
-
-
-def _asked_in_sources(fleet: FleetView) -> Resources:
-    """What all replicas in the sources ask for: the room that a person vouches for by `--override no-capacity`."""
-    asked: Counter[str] = Counter()
-    for (cluster, _), state in fleet.states.items():
-        if cluster in fleet.sources:
-            asked.update({name: amount * state.wanted for name, amount in state.requests.amounts()})
-    return Resources.of(asked)
-
-
-def _bounded(fleet: FleetView, free: FreeCapacity, make: Callable[[], ApplicationSteps]) -> ApplicationSteps:
-    """Plans one application in steps that respect `sharePerStep`. Returns its capacity if it is left out."""
-    savepoint = free.savepoint()
-    part = _with_objects(fleet, within_share(fleet, make()))
-    if part.plan.left_out is not None:
-        free.rollback(savepoint)
-    return part
+def _returns(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:
+    """The parts of a failback or a `sync`, in steps that respect `sharePerStep`."""
+    return [_with_objects(fleet, within_share(fleet, part)) for part in plan_returns(fleet, applications)]
 
 
 def all_of(domains: Sequence[Domain]) -> Domain:
@@ -181,7 +135,7 @@ def all_of(domains: Sequence[Domain]) -> Domain:
     return Domain(kind=DomainKind.FLEET, name=",".join(str(domain) for domain in domains))
 
 
-def _failback(fleet: FleetView, free: FreeCapacity, refusals: tuple[Refusal, ...]) -> Plan:
+def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
     """Plans the return of everything that finished runs moved off the sources. `undoes` names the runs that it
     reverts completely.
     """
@@ -191,7 +145,7 @@ def _failback(fleet: FleetView, free: FreeCapacity, refusals: tuple[Refusal, ...
         application.name: (application, found)
         for application in fleet.policy.applications
         if (not fleet.request.applications or application.name in fleet.request.applications)
-        and (found := displaced(application, displacements))
+        and (found := tuple(item for item in displacements if application.name in _applications_of(item)))
     }
     if not refusals and not concerned:
         refusals = (
@@ -203,10 +157,7 @@ def _failback(fleet: FleetView, free: FreeCapacity, refusals: tuple[Refusal, ...
         )
     if refusals:
         return _assemble(fleet, (), [], refusals)
-    parts = [
-        _bounded(fleet, free, partial(plan_failback, fleet, application, free, found, {}))
-        for application, found in concerned.values()
-    ]
+    parts = _returns(fleet, (application for application, _ in concerned.values()))
     back = {part.plan.application for part in parts if part.plan.left_out is None}
     undoes = tuple(
         item.run
@@ -228,11 +179,7 @@ def _failback(fleet: FleetView, free: FreeCapacity, refusals: tuple[Refusal, ...
 
 def _sync(fleet: FleetView, concerned: tuple[Application, ...]) -> Plan:
     """Plans the end of all differences. Applications without any are not part of the plan, unless they were named."""
-    free, targets = free_room(fleet, ()), target_refusals(fleet)
-    parts = [
-        _bounded(fleet, free, partial(plan_failback, fleet, one, free, (), targets)) for one in concerned
-    ]
-    parts = [_with_unproven(fleet, part) for part in parts]
+    parts = [_with_unproven(fleet, part) for part in _returns(fleet, concerned)]
     named = fleet.request.applications
     told = [
         one
@@ -392,6 +339,7 @@ def _assemble(
         overridden=tuple(sorted(fleet.overrides_used)),
         failing_percent=request.failing_percent,
         previous=request.previous,
+        resting=resting_rows(fleet, applications, steps),
         reached=tuple(
             name
             for name, kind in verdicts

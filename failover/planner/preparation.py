@@ -8,20 +8,25 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
-from failover.model.inventory import WorkloadState
-from failover.model.plan import ApplicationPlan, Placement, Plan, RunKind
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Application, Policy, Workload
+from failover.model.policy import Application, Policy
 from failover.model.reasons import Refusal
-from failover.model.snapshot import Prepared, Snapshot
-from failover.model.steps import Phase, ScaleField, ScaleStep, Step
+from failover.model.snapshot import Snapshot
+from failover.model.steps import Phase, ScaleStep, Step
+from failover.planner.failback.rows import capacity_of, placement_rows
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.losses import is_single_writer
 from failover.planner.objects.residents import keep_residents
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import ApplicationSteps, Builder
 from failover.planner.steps.split import within_share
-from failover.planner.together.returning import kept_of_prepared
+from failover.planner.target.aim import grown, shrunk
+from failover.planner.target.changes import changes_of, shrink_steps
+from failover.planner.target.recording import resting_rows
+from failover.planner.target.room import Room
+from failover.planner.target.target import may_change
+from failover.planner.together.groups import published_in
 
 
 def only_additions(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
@@ -79,22 +84,23 @@ def _with_needs_among(steps: Iterable[ScaleStep]) -> tuple[Step, ...]:
 
 
 def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[RunId, Plan]]) -> Plan:
-    """The plan that removes the replicas which these preparations added and no run has claimed (`snapshot.prepared`).
+    """The plan that brings the applications of these preparations back to their target. It only removes.
 
     An application waits, with a reason, while one of the clusters cannot be changed.
     """
     known = {entry.name for entry in policy.fleet.clusters}
     sources = tuple(sorted({name for _, plan in runs for name in plan.sources if name in known}))
-    request = PlanRequest(run_kind=RunKind.PREPARATION, domain=runs[0][1].domain, sources=sources)
+    request = PlanRequest(run_kind=RunKind.PREPARATION, domain=runs[0][1].domain, sources=())
     fleet = view_fleet(snapshot, policy, request)
-    names = {prepared.application for prepared in snapshot.prepared.values()}
+    names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
     parts = [
-        within_share(fleet, _unprepare_steps(fleet, application))
-        for application in policy.applications
-        if application.name in names
+        within_share(fleet, _unprepared(fleet, one)) for one in fleet.policy.applications if one.name in names
     ]
-    steps = tuple(step for part in parts for step in part.steps)
-    concerned = {row.cluster for part in parts for row in part.plan.placements}
+    applications, steps = (
+        tuple(part.plan for part in parts),
+        tuple(step for part in parts for step in part.steps),
+    )
+    concerned = {row.cluster for part in applications for row in part.placements}
     verdicts = tuple((name, fleet.kind(name)) for name in sorted(concerned.union(sources)))
     return Plan(
         run_kind=RunKind.PREPARATION,
@@ -102,99 +108,44 @@ def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[Run
         sources=sources,
         policy_generation=policy.generation,
         verdicts=verdicts,
-        applications=tuple(part.plan for part in parts),
+        applications=applications,
         steps=steps,
         reasons=(f"{request.domain} serves again: the replicas that were prepared elsewhere are removed",),
         assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
         undoes=tuple(run for run, _ in runs),
+        resting=resting_rows(fleet, applications, steps),
     )
 
 
-def _unprepare_steps(fleet: FleetView, application: Application) -> ApplicationSteps:
-    build = Builder(application=application.name)
-    steps: list[Step] = []
-    rows: list[Placement] = []
-    unreachable: set[ClusterName] = set()
-    kept = kept_of_prepared(fleet, application)
-    for workload in application.workloads:
-        for cluster, state in _states(fleet, workload):
-            prepared = fleet.snapshot.prepared.get((cluster, workload.ref))
-            after = state.wanted
-            if prepared is not None and prepared.application == application.name:
-                if not (fleet.control_is_up(cluster) and fleet.fresh(cluster)):
-                    unreachable.add(cluster)
-                    continue
-                found = _shrink(build, cluster, state, prepared, kept.get((cluster, workload.ref), 0))
-                steps += found
-                after = min(
-                    [state.wanted, *(step.after for step in found if step.field is ScaleField.REPLICAS)]
-                )
-            rows.append(
-                Placement(
-                    workload=workload.ref,
-                    cluster=cluster,
-                    before=state.wanted,
-                    after=after,
-                    ready=state.ready,
-                )
-            )
-    needed = (fleet.demands.get((application.name, workload.ref)) for workload in application.workloads)
+def _unprepared(fleet: FleetView, application: Application) -> ApplicationSteps:
+    build, published = Builder(application=application.name), published_in(fleet, application)
+    targets = shrunk(fleet, application, grown(fleet, application, Room(fleet)), published, published)
+    unreachable = {
+        name
+        for one in targets.values()
+        for name in one.goal
+        if fleet.spare(name, one.ref) and not may_change(fleet, name)
+    }
+    steps = tuple(
+        step
+        for target in targets.values()
+        for change in changes_of(fleet, target)
+        if change.shrinks
+        for step in shrink_steps(build, change, (), "was prepared for a loss that did not come")
+    )
+    rows = (row for one in targets.values() for row in placement_rows(fleet, one) if row.cluster in one.goal)
+    demand, capacity = capacity_of(fleet, application, targets)
     refusal = _unreachable(application.name, unreachable) if unreachable else None
     plan = ApplicationPlan(
         application=application.name,
         mode=application.mode,
         left_out=refusal,
         placements=tuple(rows),
-        demand=sum(demand.replicas for demand in needed if demand is not None),
-        capacity_after=sum(min(row.ready, row.after) for row in rows),
+        demand=demand,
+        capacity_after=capacity,
     )
-    plan, kept_steps = keep_residents(fleet.residents, plan, () if refusal else tuple(steps))
+    plan, kept_steps = keep_residents(fleet.residents, plan, () if refusal else steps)
     return ApplicationSteps(plan=plan, steps=kept_steps)
-
-
-def _states(fleet: FleetView, workload: Workload) -> list[tuple[ClusterName, WorkloadState]]:
-    """The workload in each cluster that serves its clients, or holds prepared replicas."""
-    return [
-        (rule.cluster, state)
-        for rule in workload.placement
-        if (state := fleet.state(rule.cluster, workload.ref)) is not None
-        and (fleet.kind(rule.cluster).serves or (rule.cluster, workload.ref) in fleet.snapshot.prepared)
-    ]
-
-
-def _shrink(
-    build: Builder, cluster: ClusterName, state: WorkloadState, prepared: Prepared, least: int
-) -> tuple[ScaleStep, ...]:
-    """Removes the prepared replicas, and none that were added since. Nothing where they are gone already. `least` stay.
-
-    An autoscaler gets its minimum back and shrinks with the load; at 0 replicas it would not.
-    """
-    steps: list[ScaleStep] = []
-    autoscaler, raised = state.autoscaler, prepared.minimum_before
-    if autoscaler is not None and raised is not None and raised < autoscaler.min_replicas <= prepared.after:
-        steps.append(
-            build.scale_minimum(
-                cluster,
-                state,
-                after=raised,
-                phase=Phase.RELEASE,
-                reason="restores the autoscaler's minimum; it then shrinks with the load",
-            )
-        )
-    autoscaler_will_shrink = autoscaler is not None and raised is not None and prepared.before > 0
-    if not autoscaler_will_shrink and state.wanted >= prepared.after and state.wanted > least:
-        steps.append(
-            build.scale(
-                cluster,
-                state.ref,
-                before=state.wanted,
-                after=max(least, state.wanted - prepared.replicas),
-                phase=Phase.RELEASE,
-                needs=[step.id for step in steps],
-                reason="was prepared for a loss that did not come",
-            )
-        )
-    return tuple(steps)
 
 
 def _unreachable(application: ApplicationName, clusters: Iterable[ClusterName]) -> Refusal:

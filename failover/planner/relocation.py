@@ -372,7 +372,7 @@ def _carry(
     other clusters ran.
     """
     ref, rows, demand = move.workload.ref, move.placements, move.loss.demand
-    ran = {row.cluster: row.before - fleet.prepared(row.cluster, ref) for row in rows}
+    ran = {row.cluster: row.before - fleet.spare(row.cluster, ref) for row in rows}
     idle = sum(ran.pop(one, 0) for one in standbys if one not in clusters)
     serving = sum(count for one, count in ran.items() if (one, application.name) not in fleet.snapshot.away)
     needed = max(demand - idle, min(demand, serving)) * application.floor

@@ -21,7 +21,7 @@ from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.losses import Loss, PlacementRequest, Targets, candidates, is_single_writer
 from failover.planner.placement.adapter import held_there
 from failover.planner.placement.engine import problem as joint
-from failover.planner.planning import free_room
+from failover.planner.placement.free_room import free_room
 from failover.planner.targets import target_refusals
 from failover.planner.together.surveying import Surveyed, survey
 from failover.planner.unmoved_names import UnmovedName, unmoved_names

@@ -118,7 +118,8 @@ DIFFERENCES = (
         "unproven-version",
         "rollout-stopped",
     ),
-    *("too-few-replicas", "surplus-replicas", "torn", "owed", "unprobed-address"),
+    *("too-few-replicas", "surplus-replicas", "misplaced-replicas", "stuck-replicas"),
+    *("torn", "owed", "unprobed-address"),
 )
 KINDS = {
     "no-controller": Kind("controller-dead", "leader.lost"),

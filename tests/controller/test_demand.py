@@ -7,7 +7,7 @@ from failover.controller.state.demand import DemandTracker, OpenMoves
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.policy import PlacementRule, Policy, Workload, WorkloadRef
-from failover.model.snapshot import Holding
+from failover.model.resting import RestingRecord, RestingReplicas
 from failover.model.time import EPOCH_START, Now
 from tests.support.policies import WEB, policy
 
@@ -41,7 +41,7 @@ def test_replicas_in_a_cluster_that_their_application_was_moved_off_are_no_deman
     tracker = DemandTracker()
     tracker.note(both, inventories, NOTHING_MOVED, NOW)
     moved = OpenMoves(away=frozenset({("north-1", "ledger")}))
-    demands = tracker.demands(both, inventories, moved)
+    demands = tracker.demands(both, inventories, moved, NOW)
     assert {item.application: item.replicas for item in demands} == {"shop": 12, "ledger": 8}
 
 
@@ -50,11 +50,12 @@ def test_replicas_that_were_moved_away_and_found_no_place_are_demand() -> None:
     inventories = four_ready_in_each_cluster(both, WEB, API)
     tracker = DemandTracker()
     tracker.note(both, inventories, NOTHING_MOVED, NOW)
+    resting = RestingReplicas(application="ledger", workload=API, cluster="north-1", replicas=3)
     moved = OpenMoves(
         away=frozenset({("north-1", "ledger")}),
-        holdings={("north-1", API): Holding(application="ledger", own=3, set_to=3, left=True)},
+        records={API: {"north-1": RestingRecord(resting=resting, run="run-1", set_to=4)}},
     )
-    demands = tracker.demands(both, inventories, moved)
+    demands = tracker.demands(both, inventories, moved, NOW)
     assert {item.application: item.replicas for item in demands} == {"shop": 12, "ledger": 11}
 
 
@@ -67,7 +68,7 @@ def test_replicas_in_a_cluster_without_an_inventory_are_still_demand() -> None:
     without_north = {name: item for name, item in inventories.items() if name != "north-1"}
     north_without_workloads = {**inventories, "north-1": replace(inventories["north-1"], workloads=())}
     for known in (without_north, north_without_workloads):
-        (demand,) = tracker.demands(shop, known, NOTHING_MOVED)
+        (demand,) = tracker.demands(shop, known, NOTHING_MOVED, NOW)
         assert demand.replicas == 12
 
 
@@ -77,7 +78,7 @@ def test_replicas_of_a_workload_that_was_deleted_are_no_demand() -> None:
     tracker = DemandTracker()
     tracker.note(shop, inventories, NOTHING_MOVED, NOW)
     deleted = replace(inventories["north-1"], workloads=(WorkloadState(ref=WEB, exists=False),))
-    (demand,) = tracker.demands(shop, {**inventories, "north-1": deleted}, NOTHING_MOVED)
+    (demand,) = tracker.demands(shop, {**inventories, "north-1": deleted}, NOTHING_MOVED, NOW)
     assert demand.replicas == 8
 
 
@@ -91,7 +92,7 @@ def test_a_cluster_that_was_looked_at_again_counts_with_its_new_replicas_only() 
     for _ in range(2):
         tracker.note(both, inventories, NOTHING_MOVED, NOW)
     assert {
-        item.application: item.replicas for item in tracker.demands(both, inventories, NOTHING_MOVED)
+        item.application: item.replicas for item in tracker.demands(both, inventories, NOTHING_MOVED, NOW)
     } == {
         "shop": 15,
         "ledger": 12,

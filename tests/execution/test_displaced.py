@@ -9,12 +9,10 @@ from failover.controller.state.demand import DemandTracker, OpenMoves
 from failover.controller.state.run_history import RunHistory
 from failover.execution.guards.blast_radius import blast_radius
 from failover.execution.runs.displaced import (
-    Surplus,
     displacements,
     is_whole,
     moved_away,
     summarise,
-    surplus,
 )
 from failover.execution.runs.fold import fold, open_runs
 from failover.model.changes import EffectResult
@@ -34,7 +32,7 @@ from failover.model.journal import (
 )
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
-from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep
+from failover.model.steps import ChangeRecordsStep, ScaleStep
 from failover.model.verdict import VerdictKind
 from tests.execution.worlds import (
     ALL_WELL,
@@ -284,8 +282,9 @@ def demand_after(runs: list[Run], replicas: Mapping[ClusterName, int], deleted: 
         for name, one in now.items()
         if name == deleted
     }
-    tracker.note(made, now, moves, NOW)
-    (demand,) = tracker.demands(made, now, moves)
+    later = replace(NOW, wall=NOW.wall + timedelta(hours=1))
+    tracker.note(made, now, moves, later)
+    (demand,) = tracker.demands(made, now, moves, later)
     return demand.replicas
 
 
@@ -311,12 +310,3 @@ def test_replicas_of_an_aborted_drain_are_needed_once_an_evacuation_has_counted_
     assert after[NORTH] + after[SOUTH] == 18
     evacuation_of_west = run_of(plan, run="run-2")
     assert demand_after([drain, evacuation_of_west], {**grown, **after}) == 18
-
-
-def test_an_autoscalers_minimum_adds_only_what_did_not_run_before() -> None:
-    drain = aborted_drain()
-    grows = next(step for step in drain.plan.steps if isinstance(step, ScaleStep) and step.cluster == SOUTH)
-    minimum = replace(grows, field=ScaleField.AUTOSCALER_MIN, before=1, autoscaler="web")
-    plan = replace(drain.plan, steps=(minimum,))
-    halfway = run_of(plan, *applied(minimum.id), AbortRequested(actor="ada@desk"), state=RunState.ABORTED)
-    assert surplus([halfway]) == {(SOUTH, WEB): Surplus(extra=3, standing=9)}

@@ -1,9 +1,11 @@
 """A small fleet to plan with: three regions, one cluster each unless more are asked for; everything HEALTHY."""
 
+from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from failover.execution.runs.resting_records import fold_resting, in_force
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import (
     ApplicationName,
@@ -11,6 +13,7 @@ from failover.model.ids import (
     DatacenterName,
     Domain,
     DomainKind,
+    Epoch,
     ProviderName,
     RegionName,
     RunId,
@@ -18,6 +21,7 @@ from failover.model.ids import (
     ZoneName,
 )
 from failover.model.inventory import Autoscaler, ClusterInventory, Demand, NodeState, Resources, WorkloadState
+from failover.model.journal import EffectResult, Run, RunState, StepProgress, StepState
 from failover.model.objects import ClusterObjects, Release
 from failover.model.observation import Signal
 from failover.model.plan import Plan, RunKind
@@ -35,12 +39,13 @@ from failover.model.policy import (
     Writers,
 )
 from failover.model.records import RecordSet, RecordType, ZoneState
-from failover.model.snapshot import Cordon, Displacement, Holdings, Needed, Reservation, Snapshot
+from failover.model.resting import RestingRecords
+from failover.model.snapshot import Cordon, Displacement, Needed, Reservation, Snapshot
+from failover.model.steps import Step, is_change
 from failover.model.time import Now
 from failover.model.verdict import Judgement, SignalState, SignalView, Verdict, VerdictKind
 from failover.model.zones import DNSName, NameServer, Publish, Zone
 from failover.planner import plan
-from failover.planner.intended.holdings import RunEffects, fold_holdings
 
 WALL = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)
 NOW = Now(mono=1000.0, wall=WALL)
@@ -209,7 +214,8 @@ class World:
     demands: list[Demand] = field(default_factory=list)
     cordons: list[Cordon] = field(default_factory=list)
     displacements: list[Displacement] = field(default_factory=list)
-    holdings: Holdings = field(default_factory=dict)
+    resting: RestingRecords = field(default_factory=dict)
+    suspected: frozenset[ApplicationName] = frozenset()
     busy: list[tuple[ApplicationName, RunId]] = field(default_factory=list)
     reserved: list[Reservation] = field(default_factory=list)
     windows: dict[str, str] = field(default_factory=dict)
@@ -253,6 +259,12 @@ class World:
 
     @property
     def snapshot(self) -> Snapshot:
+        away = frozenset(self.away) | frozenset(
+            (source, part.application)
+            for item in self.displacements
+            for source in item.plan.sources
+            for part in item.plan.applications
+        )
         return Snapshot(
             now=NOW,
             policy_generation="0123456789abcdef",
@@ -262,14 +274,9 @@ class World:
             demands=tuple(self.demands),
             cordons=tuple(self.cordons),
             displacements=tuple(self.displacements),
-            holdings=self.holdings,
-            away=frozenset(self.away)
-            | frozenset(
-                (source, part.application)
-                for item in self.displacements
-                for source in item.plan.sources
-                for part in item.plan.applications
-            ),
+            resting=in_force(self.resting, {name for _, name in away}, ()),
+            suspected=self.suspected,
+            away=away,
             busy=tuple(self.busy),
             reserved=tuple(self.reserved),
             releases=tuple(self.releases),
@@ -308,19 +315,15 @@ class World:
                 kept = [item for item in self.record_sets if item.key not in changed]
                 self.record_sets = [*kept, *changed.values()]
         at = WALL - timedelta(hours=hours_ago)
-        if done.run_kind in (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY):
+        if done.run_kind is RunKind.PREPARATION:
+            self.suspected = frozenset(done.changed if done.prepares else ())
+        elif done.run_kind in (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY):
             self.displacements = [item for item in self.displacements if item.run not in done.undoes]
         else:
             self.displacements.append(
                 Displacement(run=RunId(run), domain=done.domain, plan=done, finished_at=at)
             )
-        names = frozenset(part.application for part in done.applications if part.left_out is None)
-        moved = names if done.run_kind.answers_loss or done.run_kind is RunKind.DRAIN else frozenset()
-        scales = tuple((at, step) for step in done.scales)
-        self.holdings = fold_holdings(
-            [RunEffects(plan=done, opened_at=at, closed_at=at, scales=scales, moved=moved, completed=names)],
-            self.holdings,
-        )
+        self.resting = fold_resting([finished_run(done, done.steps, run, at)], self.resting)
         return self
 
     def _scaled(self, step: Any) -> None:
@@ -341,6 +344,29 @@ class World:
                 item = replace(item, autoscaler=autoscaler, wanted=wanted, ready=wanted)
             states.append(item)
         self.inventories[step.cluster] = replace(old, workloads=tuple(states))
+
+
+def finished_run(made: Plan, done: Collection[Step], name: str, at: datetime) -> Run:
+    """A run that has taken these steps; the others have failed."""
+    steps = {
+        step.id: StepProgress(
+            state=StepState.DONE, since=at, result=EffectResult.APPLIED if is_change(step) else None
+        )
+        if step in done
+        else StepProgress(state=StepState.FAILED, since=at)
+        for step in made.steps
+    }
+    return Run(
+        id=RunId(name),
+        state=RunState.DONE if len(done) == len(steps) else RunState.PARTIAL,
+        plan=made,
+        actor="ada",
+        reason="",
+        opened_at=at,
+        closed_at=at,
+        epoch=Epoch(1),
+        steps=steps,
+    )
 
 
 def totals(made: Plan, name: str = "web") -> dict[str, tuple[int, int]]:

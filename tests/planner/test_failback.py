@@ -176,9 +176,9 @@ def test_replicas_that_somebody_set_back_do_not_count_as_ours() -> None:
     assert totals(made)["north"] == (4, 4)
 
 
-def test_what_a_stand_in_grew_by_itself_it_keeps() -> None:
+def test_a_number_that_a_person_sets_during_a_move_replaces_the_record() -> None:
     world = drained().hold("east", state(ref(), 20))
-    assert totals(back(world))["east"] == (20, 17)
+    assert totals(back(world))["east"] == (20, 20)
 
 
 def test_a_home_without_room_leaves_everything_where_it_is() -> None:

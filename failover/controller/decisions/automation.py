@@ -27,8 +27,8 @@ from failover.execution.guards.admission import (
 from failover.execution.guards.evidence import evidence_for
 from failover.execution.guards.open_losses import is_rest_of_an_order
 from failover.execution.guards.rules import refuse
+from failover.execution.runs.displaced import sent_by_preparations
 from failover.execution.runs.fold import AUTOMATION
-from failover.execution.runs.prepared import sent_by_preparations
 from failover.model.errors import Refused, StoreError
 from failover.model.ids import Domain, DomainKind, RunId, ZoneName
 from failover.model.journal import Entry, Run, RunWidened, StepState

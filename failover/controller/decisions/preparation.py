@@ -1,11 +1,11 @@
 """Starts replacements while a loss is still being confirmed, and removes them if it does not come.
 
 Replicas take a minute to get ready in real clusters: this minute runs beside the confirmation, and not after it. A later run
-for the same applications claims the prepared replicas (`snapshot.prepared`), whether automation or a person starts it.
+for the same applications counts on the prepared replicas, whether automation or a person starts it.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import (
@@ -16,7 +16,6 @@ from failover.execution.guards.admission import (
 )
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
-from failover.execution.runs.prepared import prepared_replicas
 from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName, Domain, DomainKind, RegionName
 from failover.model.journal import AbortRequested, Entry, Run
@@ -155,12 +154,14 @@ class Preparer:
         if any(run.plan.run_kind is RunKind.PREPARATION for run in context.open_runs()):
             return ()
         busy = {name for name, _ in context.busy()}
-        return tuple(
-            run
-            for run in context.history.unused_preparations
-            if busy.isdisjoint(run.applications)
-            and all(now - self._failing_at.get(name, now) >= self.kept_s for name in self._known(run))
-        )
+        standing = {run.id: run for runs in context.history.preparations.values() for run in runs}
+        waiting = {
+            name
+            for run in standing.values()
+            if any(now - self._failing_at.get(name, now) < self.kept_s for name in self._known(run))
+            for name in run.applications
+        }
+        return tuple(run for run in standing.values() if (busy | waiting).isdisjoint(run.applications))
 
     def _known(self, run: Run) -> list[ClusterName]:
         """Its sources that are still in the policy."""
@@ -174,12 +175,6 @@ class Preparer:
             return None
         await context.observed.catch_up(context.policy, context.changes.latest(), CATCH_UP_S)
         snapshot = context.snapshot()
-        snapshot = replace(
-            snapshot,
-            prepared=context.history.still_ours(
-                prepared_replicas(standing, context.history.runs, unused=True)
-            ),
-        )
         runs = tuple((run.id, run.plan) for run in standing)
         plan: Plan = await context.ports.compute.run(end_preparation, snapshot, context.policy, runs)
         plan = check_applications(plan, context.guard_context(), actor=AUTOMATION, busy=snapshot.busy)

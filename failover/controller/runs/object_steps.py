@@ -101,7 +101,7 @@ class ObjectSteps(ObjectRounds):
         return owned is not None and owned.uid == state.uid
 
     def _wanted(self, step: ObjectStep, body: str | None) -> WantedObject:
-        held = held_minimum(self._context.added_replicas(), step.cluster, step.object, body)
+        held = held_minimum(self._context.history.moves.records, step.cluster, step.object, body)
         return WantedObject(
             ref=step.object, api_version=step.api_version, digest=step.digest, held_minimum=held
         )

@@ -19,10 +19,10 @@ from failover.model.journal import JournalEntry, RequestAnswered, Run
 from failover.model.objects import OwnedObject
 from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName
-from failover.model.snapshot import Holding
+from failover.model.resting import RestingRecord
 
 CHECKPOINT_KEY = "checkpoint"
-FOLDING = ("model", "execution", "planner/intended", "controller/state")
+FOLDING = ("model", "execution", "controller/state")
 """The packages whose code decides what the state is."""
 
 
@@ -36,7 +36,7 @@ class Checkpoint:
     epoch: int
     marks: tuple[tuple[int, str], ...]
     clock: tuple[str, datetime | None]
-    holdings: tuple[tuple[tuple[ClusterName, WorkloadRef], Holding], ...]
+    resting: tuple[RestingRecord, ...]
     folded_runs: frozenset[RunId]
     owned: frozenset[OwnedName]
     receipts: tuple[tuple[RequestAnswered, datetime], ...]
@@ -65,7 +65,7 @@ def frozen(state: JournalState) -> Frozen:
         epoch=state.epoch,
         marks=tuple(state.marks.items()),
         clock=state.clock,
-        holdings=tuple(state.folded.holdings.items()),
+        resting=tuple(one for some in state.folded.records.values() for one in some.values()),
         folded_runs=state.folded.runs,
         owned=state.owned,
         receipts=tuple(state.receipts.known.values()),
@@ -109,6 +109,9 @@ def state_in(text: str) -> JournalState | None:
         ledgers: list[Ledger] = [from_plain(Ledger, item) for item in items]
     except (ValueError, TypeError, StopIteration):
         return None
+    records: dict[WorkloadRef, dict[ClusterName, RestingRecord]] = {}
+    for one in rest.resting:
+        records.setdefault(one.resting.workload, {})[one.resting.cluster] = one
     owned = {name: {row.ref: row for row in rows} for name, rows in ledgers}
     return JournalState(
         head=rest.head,
@@ -118,7 +121,7 @@ def state_in(text: str) -> JournalState | None:
         marks=dict(rest.marks),
         clock=rest.clock,
         runs={run.id: run for run in runs},
-        folded=Folded(holdings=dict(rest.holdings), runs=rest.folded_runs),
+        folded=Folded(records=records, runs=rest.folded_runs),
         owned=rest.owned,
         ledger=ObjectLedger(owned=owned, changed=set(owned)),
         receipts=Receipts({(one.actor, one.request): (one, at) for one, at in rest.receipts}),

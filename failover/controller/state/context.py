@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from failover.controller.ports import Ports
-from failover.controller.state.autoscalers import Added, added_replicas, deployed_limits
+from failover.controller.state.autoscalers import deployed_limits
 from failover.controller.state.blocked_steps import BlockedSteps
 from failover.controller.state.change_rate import ChangeRate
 from failover.controller.state.demand import DemandTracker
@@ -41,11 +41,13 @@ from failover.model.objects import ClusterObjects, ObjectRef
 from failover.model.plan import RunKind
 from failover.model.policy import Policy
 from failover.model.reasons import Refusal
+from failover.model.resting import Spares
 from failover.model.snapshot import Snapshot
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 from failover.planner import Survivability, survivability
+from failover.planner.target.cluster_replicas import spare_replicas
 from failover.policy.released import with_releases
 from failover.policy.windows import active
 
@@ -259,9 +261,11 @@ class Context:
     def open_runs(self) -> tuple[Run, ...]:
         return tuple([run for run in self.runs.values() if not run.state.final])
 
-    def added_replicas(self) -> Added:
-        """The steps that have added replicas for other clusters. It computes nothing until it is read."""
-        yield from added_replicas(self.history, self.open_runs())
+    def prepared(self) -> Spares:
+        """The replicas that were started on suspicion, and still stand."""
+        history = self.history
+        applications = [one for one in self.policy.applications if one.name in history.preparations]
+        return spare_replicas(history.moves, applications, self.observed.inventories, self.now())
 
     def runs_under_way(self) -> tuple[Run, ...]:
         """Unfinished runs that others wait for: all but preparations."""
@@ -314,7 +318,7 @@ class Context:
 
     def note_demand(self, policy: Policy) -> None:
         """Count the replicas that clients need by the latest inventories."""
-        self.demand.note(policy, self.observed.inventories, self.history.moves, self.ports.clock.now())
+        self.demand.note(policy, self.observed.inventories, self.history.moves, self.now())
 
     def snapshot(self, judgement: Judgement | None = None) -> Snapshot:
         """Everything that the planner needs, frozen."""
@@ -325,11 +329,11 @@ class Context:
             judgement=judgement or self.judgement,
             inventories=tuple(self.observed.inventories[name] for name in sorted(self.observed.inventories)),
             zones=tuple(self.observed.zones[name] for name in sorted(self.observed.zones)),
-            demands=self.demand.demands(self.policy, self.observed.inventories, history.moves),
+            demands=self.demand.demands(self.policy, self.observed.inventories, history.moves, self.now()),
             cordons=self.operator_state.cordons,
             displacements=history.displacements,
-            holdings=history.holdings,
-            suspected=history.suspected,
+            resting=history.moves.records,
+            suspected=frozenset(history.preparations),
             written=history.written,
             other_versions=self._other_versions(),
             owned=self.journal.owned,
@@ -337,8 +341,7 @@ class Context:
             away=history.moves.away,
             reserved=reservations(self.open_runs(), self.observed.asked_at),
             windows=self.windows(),
-            deployed_limits=deployed_limits(self.added_replicas(), self.releases, self.ledger),
-            prepared=history.prepared,
+            deployed_limits=deployed_limits(history.moves.records, self.releases, self.ledger),
             releases=self.releases.in_force(),
             unproven=self.releases.unproven,
             objects=tuple(self._as_now(found) for _, found in sorted(self.seen_objects.items())),

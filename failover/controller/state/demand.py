@@ -1,39 +1,22 @@
-"""Demand: how many replicas clients need of each workload, from the inventories of the last 24 h and from the holdings of open moves."""
+"""Demand: how many replicas clients need of each workload, from the inventories of the last 24 h and from the resting replicas."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.inventory import ClusterInventory, Demand, WorkloadState
+from failover.model.inventory import ClusterInventory, Demand
 from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
-from failover.model.snapshot import Holding, Holdings
 from failover.model.time import Now
+from failover.planner.target.cluster_replicas import OpenMoves, cluster_replicas, replicas_by_cluster
 
 DEMAND_WINDOW = timedelta(hours=24)
 DEMAND_BUCKET = timedelta(minutes=30)
 
 
 Key: TypeAlias = tuple[ApplicationName, WorkloadRef]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class OpenMoves:
-    """`away`: clusters that an application was moved away from. Its replicas there are duplicates (I27)."""
-
-    away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
-    holdings: Holdings = field(default_factory=dict)
-
-    def left(self) -> dict[WorkloadRef, dict[ClusterName, int]]:
-        """The own replicas of the clusters that moves have left, as far as they need substitutes."""
-        found: dict[WorkloadRef, dict[ClusterName, int]] = {}
-        for (cluster, ref), held in self.holdings.items():
-            if held.left:
-                found.setdefault(ref, {})[cluster] = max(0, held.own - held.dropped)
-        return found
 
 
 class ReadyTotals:
@@ -44,13 +27,15 @@ class ReadyTotals:
 
     def __init__(self, policy: Policy, moves: OpenMoves) -> None:
         self._policy, self._moves = policy, moves
-        self._moved = set(moves.left())
+        self._moved = {name for _, name in moves.away}
+        self._workloads: dict[Key, Workload] = {}
         self._placed: defaultdict[ClusterName, list[Key]] = defaultdict(list)
         self.totals: dict[Key, int] = {}
         self._seen: dict[ClusterName, tuple[ClusterInventory, list[int]]] = {}
         for application in policy.applications:
             for workload in application.workloads:
                 self.totals[application.name, workload.ref] = 0
+                self._workloads[application.name, workload.ref] = workload
                 for rule in workload.placement:
                     if (rule.cluster, application.name) not in moves.away:
                         self._placed[rule.cluster].append((application.name, workload.ref))
@@ -60,7 +45,7 @@ class ReadyTotals:
         same = moves is self._moves or moves == self._moves
         return policy is self._policy and same and self._seen.keys() <= set(inventories)
 
-    def count(self, inventories: Mapping[ClusterName, ClusterInventory]) -> None:
+    def count(self, inventories: Mapping[ClusterName, ClusterInventory], at: Now) -> None:
         """Bring the totals up to date."""
         for cluster, keys in self._placed.items():
             inventory = inventories.get(cluster)
@@ -68,16 +53,18 @@ class ReadyTotals:
             if inventory is None or (seen is not None and inventory is seen[0]):
                 continue
             counted = [0] * len(keys) if seen is None else seen[1]
-            ready = [self._ready(cluster, inventory.workload(ref)) for _, ref in keys]
+            ready = [self._ready(key, inventory, at) for key in keys]
             for key, now, then in zip(keys, ready, counted, strict=True):
                 self.totals[key] += now - then
             self._seen[cluster] = (inventory, ready)
 
-    def _ready(self, cluster: ClusterName, state: WorkloadState | None) -> int:
-        if state is None:
-            return 0
-        held = None if state.ref in self._moved else self._moves.holdings.get((cluster, state.ref))
-        return min(state.ready, _own(state, held))
+    def _ready(self, key: Key, seen: ClusterInventory, now: Now) -> int:
+        """Until a move has left a cluster, its substitutes run beside it and do not count."""
+        state = seen.workload(key[1])
+        if state is None or key[0] in self._moved or key[1] not in self._moves.records:
+            return min(state.ready, state.wanted) if state is not None else 0
+        found = cluster_replicas(self._moves, key[0], self._workloads[key], seen.cluster, seen, now)
+        return min(state.ready, state.wanted - max(0, found.added if found is not None else 0))
 
 
 class DemandTracker:
@@ -97,7 +84,7 @@ class DemandTracker:
         """Count the replicas that are ready now, at most those that clients need."""
         if self._ready is None or not self._ready.is_about(policy, inventories, moves):
             self._ready = ReadyTotals(policy, moves)
-        self._ready.count(inventories)
+        self._ready.count(inventories, now)
         bucket, oldest = _bucket_of(now.wall), now.wall - DEMAND_WINDOW
         for key, total in self._ready.totals.items():
             peaks = self._peaks.setdefault(key, {})
@@ -110,16 +97,17 @@ class DemandTracker:
         policy: Policy,
         inventories: Mapping[ClusterName, ClusterInventory],
         moves: OpenMoves,
+        now: Now,
     ) -> tuple[Demand, ...]:
         """Demand of every workload: the peak, at most the replicas that the fleet is asked to run now.
 
         While the inventory of one of its clusters is missing, that sum is unknown, and demand is the peak.
         """
-        result, left = [], moves.left()
+        result = []
         for application in policy.applications:
             for workload in application.workloads:
                 peak = max(self._peaks.get((application.name, workload.ref), {}).values(), default=0)
-                wanted = _wanted(application.name, workload, inventories, moves, left.get(workload.ref, {}))
+                wanted = _wanted(application.name, workload, inventories, moves, now)
                 replicas = peak if wanted is None else min(peak, wanted)
                 result.append(Demand(application=application.name, workload=workload.ref, replicas=replicas))
         return tuple(result)
@@ -148,41 +136,29 @@ def _wanted(
     workload: Workload,
     inventories: Mapping[ClusterName, ClusterInventory],
     moves: OpenMoves,
-    left: Mapping[ClusterName, int],
+    now: Now,
 ) -> int | None:
-    """The own replicas of all clusters; None if the workload is unknown in one of them.
+    """The resting replicas of all clusters, with what autoscalers have added; None if they are unknown in one.
 
-    Those of clusters that were `left` count whether or not they found a place, less the substitutes that somebody has removed.
-    Where each cluster runs the same number, they need no place.
+    Where each cluster runs the same number, one that was left needs no substitutes.
     """
-    wanted, moved, each = 0, sum(left.values()), workload.mode is ReplicaMode.EACH
+    asked: dict[ClusterName, int | None] = {}
     for rule in workload.placement:
-        if (rule.cluster, application) in moves.away:
-            continue
-        seen = inventories.get(rule.cluster)
-        state = None if seen is None else seen.workload(workload.ref)
-        if state is None:
-            return None
-        held = moves.holdings.get((rule.cluster, workload.ref))
-        if each and left:
-            wanted += state.wanted
-        elif held is not None and held.left:
-            wanted += max(0, _own(state, held) - held.own)
-        else:
-            wanted += _own(state, held)
-            moved -= (
-                held.added
-                if held and held.added > 0 and state.exists and held.is_set_back(state.wanted)
-                else 0
-            )
-    return wanted if each else wanted + max(0, moved)
-
-
-def _own(state: WorkloadState, held: Holding | None) -> int:
-    """The replicas of the spec, without those that our runs have added."""
-    if held is None or held.added <= 0 or held.is_set_back(state.wanted):
-        return state.wanted
-    return state.wanted - held.added
+        if (rule.cluster, application) not in moves.away:
+            seen = inventories.get(rule.cluster)
+            state = None if seen is None else seen.workload(workload.ref)
+            asked[rule.cluster] = None if state is None else state.wanted
+    running = sum(number or 0 for number in asked.values())
+    if workload.ref not in moves.records or (
+        workload.mode is ReplicaMode.EACH and len(asked) < len(workload.placement)
+    ):
+        return None if None in asked.values() else running
+    rows = replicas_by_cluster(moves, application, workload, inventories, now)
+    if not rows.keys() >= asked.keys():
+        return None
+    total = sum(one.resting + max(0, (asked.get(name) or 0) - one.current) for name, one in rows.items())
+    away = sum(one.resting for name, one in rows.items() if name not in asked)
+    return max(total - min(away, sum(one.waived for one in rows.values())), min(total, running))
 
 
 def _bucket_of(wall: datetime) -> datetime:

@@ -114,7 +114,7 @@ class JournalState:
             return
         history = history_of_runs()
         needed = {item.run for item in history.displacements} | {run for _, run, _ in history.proofs.values()}
-        needed |= {run.id for run in history.standing_preparations}
+        needed |= {run.id for runs in history.preparations.values() for run in runs}
         needed |= {run.id for run in oldest if any(undone in needed for undone, _ in run.plan.reverts)}
         for run in oldest:
             if run.id not in needed:

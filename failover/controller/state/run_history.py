@@ -1,46 +1,45 @@
-"""What follows from all runs together: demand that they displaced, records that they wrote, replicas that they prepared."""
+"""What follows from all runs together: open moves, resting replicas, record sets that they wrote."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 from operator import is_
 
-from failover.controller.state.demand import OpenMoves
 from failover.execution.guards.open_losses import evacuated_regions
 from failover.execution.runs.displaced import (
     RunSummary,
     displacements,
-    effects_of,
     moved_away,
+    standing_preparations,
     summarise,
     written_records,
 )
 from failover.execution.runs.external_changes import ScaleChanges
-from failover.execution.runs.prepared import prepared_replicas, standing_preparations
 from failover.execution.runs.proven_versions import proving_runs
+from failover.execution.runs.resting_records import fold_resting, in_force
 from failover.execution.runs.silent_deploys import Unfinished, fell_silent
 from failover.model.ids import ApplicationName, RegionName, RunId
 from failover.model.journal import Run
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
-from failover.model.snapshot import Displacement, Holdings, PreparedReplicas
-from failover.planner.intended.holdings import RunEffects, fold_holdings
+from failover.model.resting import RestingRecords
+from failover.model.snapshot import Displacement
+from failover.planner.target.cluster_replicas import OpenMoves
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Folded:
-    """The holdings after the oldest runs, most of which are no longer kept. `runs`: those of them that still are."""
+    """The records of resting replicas after the oldest runs, most of which are no longer kept. `runs`: those of them that still are."""
 
-    holdings: Holdings = field(default_factory=dict)
+    records: RestingRecords = field(default_factory=dict)
     runs: frozenset[RunId] = frozenset()
 
     def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> "Folded":
         """With these runs too. `kept`: the runs that stay in memory."""
-        holdings = fold_holdings(
-            (effects_of(run) for run in oldest if run.id not in self.runs), self.holdings
-        )
-        return Folded(holdings=holdings, runs=self.runs.union(run.id for run in oldest).intersection(kept))
+        new = [run for run in oldest if run.id not in self.runs]
+        records = fold_resting(new, self.records) if new else self.records
+        return Folded(records=records, runs=self.runs.union(run.id for run in oldest).intersection(kept))
 
 
 class RunHistory:
@@ -53,12 +52,12 @@ class RunHistory:
         before: "RunHistory | None" = None,
         folded: "Folded | None" = None,
     ) -> None:
-        """`before`: the history that this one replaces. Runs that have not changed since keep their summaries and effects."""
+        """`before`: the history that this one replaces. Runs that have not changed since keep their summaries."""
         self.runs, self.policy, self._folded = runs, policy, folded or Folded()
-        same = {run.id: run for run in runs}
-        self._effects: dict[RunId, tuple[Run, RunEffects]] = {
-            name: one for name, one in (before._effects.items() if before else ()) if same.get(name) is one[0]
-        }
+        self._settled: tuple[Sequence[Run], RestingRecords] | None = None
+        """The first runs, which had ended before the next one opened, and the records after them."""
+        if before is not None and before._folded is self._folded:
+            self._settled = before._settled
         known = before._summarised if before is not None and before.policy is policy else {}
         self._summarised: dict[RunId, tuple[Run, RunSummary]] = {
             run.id: known[run.id] for run in runs if run.id in known and known[run.id][0] is run
@@ -71,7 +70,8 @@ class RunHistory:
 
     @cached_property
     def moves(self) -> OpenMoves:
-        return OpenMoves(away=moved_away(self.runs), holdings=self.holdings)
+        away, open_ = moved_away(self.runs), {run.id for run in self.runs if not run.state.final}
+        return OpenMoves(away=away, records=in_force(self._records(), {name for _, name in away}, open_))
 
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:
@@ -81,15 +81,18 @@ class RunHistory:
     def written(self) -> tuple[RecordSet, ...]:
         return written_records(self.runs)
 
-    @cached_property
-    def holdings(self) -> Holdings:
+    def _records(self) -> RestingRecords:
         runs = [run for run in self.runs if run.id not in self._folded.runs]
-        self._effects |= {run.id: (run, effects_of(run)) for run in runs if run.id not in self._effects}
-        return fold_holdings((self._effects[run.id][1] for run in runs), self._folded.holdings)
-
-    @cached_property
-    def suspected(self) -> PreparedReplicas:
-        return self.still_ours(prepared_replicas(self.unused_preparations, self.runs, unused=True))
+        first, records = self._settled or ((), self._folded.records)
+        if len(first) > len(runs) or not all(map(is_, first, runs)):
+            first, records = (), self._folded.records
+        end = len(first)
+        while end + 1 < len(runs) and (at := runs[end].closed_at) and at <= runs[end + 1].opened_at:
+            end += 1
+        if end > len(first):
+            records = fold_resting(runs[len(first) : end], records)
+        self._settled = (runs[:end], records)
+        return fold_resting(runs[end:], records)
 
     @cached_property
     def changed_at(self) -> dict[ApplicationName, datetime]:
@@ -104,27 +107,9 @@ class RunHistory:
         return ScaleChanges(self.runs)
 
     @cached_property
-    def standing_preparations(self) -> tuple[Run, ...]:
+    def preparations(self) -> dict[ApplicationName, tuple[Run, ...]]:
+        """Those whose replicas stand, by application."""
         return standing_preparations(self.runs)
-
-    @cached_property
-    def unused_preparations(self) -> tuple[Run, ...]:
-        return standing_preparations(self.runs, unused=True)
-
-    @cached_property
-    def prepared(self) -> PreparedReplicas:
-        return self.still_ours(prepared_replicas(self.standing_preparations, self.runs))
-
-    def still_ours(self, prepared: PreparedReplicas) -> PreparedReplicas:
-        """Without replicas that a deploy or a rebalancing has made a cluster's own."""
-        ours = {
-            place: held.added for place in prepared if (held := self.holdings.get(place)) and held.added > 0
-        }
-        return {
-            place: replace(one, before=max(one.before, one.after - ours[place]))
-            for place, one in prepared.items()
-            if place in ours
-        }
 
     @cached_property
     def summaries(self) -> tuple[RunSummary, ...]:

@@ -50,7 +50,7 @@ async def with_bodies(
     for item in release.clusters.get(cluster, ()):
         body = await body_of(context, item.ref, item.api_version, item.digest)
         if body is not None:
-            held = held_minimum(context.added_replicas(), cluster, item.ref, body)
+            held = held_minimum(context.history.moves.records, cluster, item.ref, body)
             found.append((replace(item, held_minimum=held) if held else item, body))
     return found
 

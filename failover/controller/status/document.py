@@ -34,7 +34,8 @@ from failover.model.journal import Run, RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, Mode, Policy, VantageEntry, WorkloadRef
 from failover.model.reasons import Problem, Refusal
-from failover.model.snapshot import Displacement, PreparedReplicas
+from failover.model.resting import Spares
+from failover.model.snapshot import Displacement
 from failover.model.steps import ScaleStep
 from failover.model.time import Now
 from failover.model.verdict import Alert, Judgement, Verdict
@@ -54,7 +55,7 @@ class Moves:
     away: frozenset[tuple[ClusterName, ApplicationName]]
     displaced: tuple[Displacement, ...]
     overwritten: tuple[OverwrittenScale, ...]
-    prepared: PreparedReplicas
+    prepared: Spares
 
 
 def build_status(
@@ -82,7 +83,7 @@ def build_status(
         away=history.moves.away,
         displaced=history.displacements,
         overwritten=find_overwritten_scales(history.scale_changes, observed.inventories.values(), now),
-        prepared=history.prepared,
+        prepared=context.prepared(),
     )
     published = published_clusters(policy, history.written, observed.zones)
     return {
@@ -125,7 +126,7 @@ def build_status(
         "survivability": survives_row(context.survives),
         "vantages": [_vantage(item, vantages_seen, judgement, people, now) for item in policy.fleet.vantages],
         "zones": _zones(context, now),
-        "preparations": preparation_rows(history, observed),
+        "preparations": preparation_rows(history, moves.prepared, observed),
         "runs": [run_row(run, observed, held) for run in runs[-RECENT_RUNS:]],
         "schedules": list(jobs),
         "notifiers": list(notifiers),

@@ -4,14 +4,12 @@ from dataclasses import replace
 
 from failover.controller.state.observed import ObservedFleet
 from failover.model.policy import Application
-from failover.model.snapshot import PreparedReplicas
+from failover.model.resting import Spares
 from failover.model.zones import DNSName
 from failover.status.document import Record
 
 
-def record_row(
-    application: Application, name: DNSName, observed: ObservedFleet, prepared: PreparedReplicas
-) -> Record:
+def record_row(application: Application, name: DNSName, observed: ObservedFleet, prepared: Spares) -> Record:
     """`shares`: percent of the clients, for a name with weights or members."""
     state = observed.zones.get(name.zone)
     found = state.find(name.name, name.record_type) if state else None

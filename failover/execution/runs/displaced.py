@@ -1,4 +1,4 @@
-"""Derives from run history what is displaced: applications moved away from their clusters, surplus replicas, unplaced demand.
+"""Derives from run history the open moves: which applications were moved away from which clusters.
 
 A run displaces an application when it moves its clients or replicas away from a cluster. A finished failback undoes that.
 """
@@ -9,15 +9,13 @@ from datetime import datetime
 
 from failover.execution.runs.fold import AUTOMATION, touched
 from failover.execution.runs.step_gate import starts_again
-from failover.model.changes import ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, StepId
 from failover.model.journal import Run, RunState, StepState
-from failover.model.plan import Placement, Plan, RunKind, counts_on
-from failover.model.policy import Fleet, WorkloadRef
+from failover.model.plan import Plan, RunKind, counts_on
+from failover.model.policy import Fleet
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
-from failover.planner.intended.holdings import RunEffects
 
 MOVING = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 
@@ -147,30 +145,6 @@ def returned(run: Run) -> tuple[ApplicationName, ...]:
     return tuple(name for name in run.applications if name not in open_)
 
 
-def effects_of(run: Run) -> RunEffects:
-    """The changes of a run, as the fold of holdings takes them."""
-    scales = []
-    for step in (step for step in run.plan.scales if landed(run, step.id)):
-        progress = run.steps[step.id]
-        sent = progress.intent.change if progress.intent is not None else None
-        found = sent.before if isinstance(sent, ScaleChange) else step.before
-        scales.append((progress.since, step if found == step.before else replace(step, before=found)))
-    ended = run.state in (RunState.DONE, RunState.PARTIAL)
-    open_ = (
-        {step.application for step in run.plan.steps if run.steps[step.id].state is not StepState.DONE}
-        if run.state is RunState.PARTIAL
-        else set()
-    )
-    return RunEffects(
-        plan=run.plan,
-        opened_at=run.opened_at,
-        closed_at=run.closed_at,
-        scales=tuple(scales),
-        moved=frozenset(moved(run) if run.plan.run_kind in MOVING else ()),
-        completed=frozenset(run.applications if ended else ()) - open_,
-    )
-
-
 def written_records(runs: Iterable[Run]) -> tuple[RecordSet, ...]:
     """The record set that runs last wrote for each name and type, in any zone: all providers of a name must serve the same."""
     found: dict[tuple[str, str], RecordSet] = {}
@@ -187,22 +161,15 @@ def written_records(runs: Iterable[Run]) -> tuple[RecordSet, ...]:
 def displacements(runs: Sequence[Run]) -> tuple[Displacement, ...]:
     """What a failback would have to undo: the changes of finished runs, without the applications that have returned.
 
-    Counted by application: one that a failback left out or could not complete is still displaced. What was prepared on
-    suspicion belongs to the evacuation that followed; without one, automation unprepares it.
+    Counted by application: one that a failback left out or could not complete is still displaced.
     """
     found = []
     for run in runs:
-        if not (run.plan.run_kind in MOVING or run.plan.prepares):
-            continue
-        if not run.state.final or run.closed_at is None:
+        if run.plan.run_kind not in MOVING or not run.state.final or run.closed_at is None:
             continue
         settled = returned_from(run, runs)
-        if run.plan.prepares:
-            settled |= set(run.applications) - moved_later(run, runs, from_there=True)
         plan = _still_in_effect(run, settled)
-        gone = (
-            tuple(name for name in moved(run) if name not in settled) if run.plan.run_kind in MOVING else ()
-        )
+        gone = tuple(name for name in moved(run) if name not in settled)
         if plan.steps or gone:
             found.append(
                 Displacement(run=run.id, domain=plan.domain, plan=plan, finished_at=run.closed_at, moved=gone)
@@ -226,126 +193,27 @@ def moved_away(runs: Sequence[Run]) -> frozenset[tuple[ClusterName, ApplicationN
     return frozenset(away)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Surplus:
-    """`extra` replicas that a run added to a workload in one cluster for an application that it has not moved (yet).
-
-    They count as surplus while the workload asks for at least `standing` replicas; with fewer, somebody has removed them.
-    """
-
-    extra: int
-    standing: int
-
-    def with_more(self, other: "Surplus") -> "Surplus":
-        """Together with a later run's additions. That run may count what an earlier one had prepared."""
-        standing = max(self.standing, other.standing)
-        least = min(self.standing - self.extra, other.standing - other.extra)
-        return Surplus(extra=standing - least, standing=standing)
-
-
-NO_SURPLUS = Surplus(extra=0, standing=0)
-
-
-def surplus(runs: Sequence[Run]) -> dict[tuple[ClusterName, WorkloadRef], Surplus]:
-    """Replicas added by runs that are unfinished, or ended before they moved any traffic, until a failback removes them.
-
-    If they counted as demand, the next run would add as many again. A later run that moves the application counts on them and
-    adds as many fewer: from then on clients need them.
-    """
-    found: dict[tuple[ClusterName, WorkloadRef], Surplus] = {}
-    left: set[tuple[ClusterName, ApplicationName]] = set()
-    for run in sorted(runs, key=lambda one: one.opened_at):
-        balancing = run.plan.run_kind is RunKind.REBALANCE and run.state is not RunState.DONE
-        moving = run.plan.run_kind in MOVING
-        if not (moving or balancing or run.plan.prepares):
-            continue
-        gone = moved(run) if run.state.final and moving else ()
-        back = returned_from(run, runs)
-        for application in gone:
-            _remove_emptied(found, run, application)
-            if application not in back:
-                _use_up(found, run, application, left)
-                left |= {(name, application) for name in run.plan.sources}
-        for application in run.applications:
-            if application in gone or application in back:
-                continue
-            for key, more in added_by(run, application).items():
-                found[key] = found[key].with_more(more) if key in found else more
-    return {key: item for key, item in found.items() if item.extra}
-
-
-def _remove_emptied(
-    found: dict[tuple[ClusterName, WorkloadRef], Surplus], run: Run, application: ApplicationName
-) -> None:
-    """Forget the surplus in sources that this run emptied: what starts there later was not added before."""
-    for step in run.plan.steps:
-        if (
-            isinstance(step, ScaleStep)
-            and step.application == application
-            and step.after == 0
-            and step.cluster in run.plan.sources
-            and landed(run, step.id)
-        ):
-            found.pop((step.cluster, step.workload), None)
-
-
-def _use_up(
-    found: dict[tuple[ClusterName, WorkloadRef], Surplus],
-    run: Run,
-    application: ApplicationName,
-    left: Collection[tuple[ClusterName, ApplicationName]],
-) -> None:
-    """Take from the surplus what stands in for replicas that this run lost with its sources and did not add elsewhere.
-
-    `left`: what earlier runs had moved away already.
-    """
-    if not found:
-        return
-    missing: dict[WorkloadRef, int] = {}
-    for (cluster, workload), row in _rows(run, application).items():
-        there = found.get((cluster, workload), NO_SURPLUS)
-        if (
-            there.extra and cluster not in run.plan.sources and row.after < row.before
-        ):  # they could not start there
-            found[cluster, workload] = replace(there, extra=max(0, there.extra - row.before + row.after))
-        if cluster in run.plan.sources and (cluster, application) not in left:
-            theirs = found.get((cluster, workload), NO_SURPLUS).extra
-            missing[workload] = missing.get(workload, 0) + max(0, row.before - theirs)
-    for (_, workload), more in added_by(run, application).items():
-        missing[workload] = missing.get(workload, 0) - more.extra
-    for workload, lost in missing.items():
-        for cluster in sorted(counts_on(run.plan, application)):
-            there = found.get((cluster, workload), NO_SURPLUS)
-            used = max(0, min(there.extra, lost))
-            if used:
-                found[cluster, workload] = replace(there, extra=there.extra - used)
-                lost -= used
-
-
-def added_by(run: Run, application: ApplicationName) -> dict[tuple[ClusterName, WorkloadRef], Surplus]:
-    """Replicas that a run added for an application, by cluster and workload.
-
-    Counted from the replicas that ran there, whatever was changed: an autoscaler's minimum may have been far below them.
-    """
-    rows, found = _rows(run, application), dict[tuple[ClusterName, WorkloadRef], Surplus]()
-    for step in run.plan.steps:
-        if not isinstance(step, ScaleStep) or step.owner is not None or step.after <= step.before:
-            continue
-        if step.application != application or not landed(run, step.id):
-            continue
-        key = (step.cluster, step.workload)
-        ran = rows[key].before if key in rows else step.before
-        standing = max(found.get(key, NO_SURPLUS).standing, step.after)
-        found[key] = Surplus(extra=max(0, standing - ran), standing=standing)
+def standing_preparations(runs: Iterable[Run]) -> dict[ApplicationName, tuple[Run, ...]]:
+    """For each application, the preparations that have added replicas since a run last moved it, or removed them."""
+    found: dict[ApplicationName, tuple[Run, ...]] = {}
+    for run in runs:
+        if run.plan.prepares:
+            for name in {step.application for step in run.plan.scales if touched(run.steps[step.id])}:
+                found[name] = (*found.get(name, ()), run)
+        elif found and run.state.final and run.plan.run_kind is not RunKind.FAILBACK:
+            for name in moved(run) if run.plan.run_kind in MOVING else returned(run):
+                found.pop(name, None)
     return found
 
 
-def _rows(run: Run, application: ApplicationName) -> dict[tuple[ClusterName, WorkloadRef], Placement]:
+def sent_by_preparations(runs: Iterable[Run]) -> dict[tuple[RunId, StepId], StepState]:
+    """Every change that preparations have sent, and what is known of it."""
     return {
-        (row.cluster, row.workload): row
-        for part in run.plan.applications
-        if part.application == application
-        for row in part.placements
+        (run.id, step): progress.state
+        for run in runs
+        if run.plan.prepares
+        for step, progress in run.steps.items()
+        if progress.attempts
     }
 
 
@@ -358,28 +226,6 @@ def returned_from(run: Run, runs: Sequence[Run]) -> set[ApplicationName]:
         if any(undone == run.id for undone, _ in other.plan.reverts)
         for name in returned(other)
         if (run.id, name) in other.plan.reverts
-    }
-
-
-def moved_later(
-    run: Run, runs: Sequence[Run], *, from_there: bool = False, ever: bool = False
-) -> set[ApplicationName]:
-    """Applications that a later run displaced and that have not returned: they use what this run added.
-
-    `from_there`: only from the clusters of this run. `ever`: also those that have returned; their failback has removed what was left over.
-    """
-    later = (
-        other
-        for other in runs
-        if other.plan.run_kind in MOVING
-        and other.state.final
-        and other.opened_at > run.opened_at
-        and (not from_there or set(other.plan.sources) & set(run.plan.sources))
-    )
-    return {
-        name
-        for other in later
-        for name in set(moved(other)) - (set() if ever else returned_from(other, runs))
     }
 
 

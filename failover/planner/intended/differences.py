@@ -9,20 +9,22 @@ from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy, WorkloadRef
 from failover.model.snapshot import Snapshot
-from failover.model.text import counted, some
+from failover.model.text import some
 from failover.model.zones import DNSName
-from failover.planner.failback.failback import placed_in, workload_returns
-from failover.planner.failback.returns import WorkloadFailback
+from failover.planner.failback.failback import placed_in
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.members import intended_answers
 from failover.planner.intended.name_differences import of_former_names, of_name
-from failover.planner.intended.names import Duties, Duty, duties_of
-from failover.planner.intended.shortage import missing_replicas, torn_now
+from failover.planner.intended.names import Duties, Duty
+from failover.planner.intended.replica_differences import of_replicas
 from failover.planner.intended.versions import VERSION, intended_release, lacking_in, plan_renewal
-from failover.planner.together.groups import runs_in_each
-from failover.planner.together.returning import keep_whole
-from failover.planner.together.torn import torn_sentence
+from failover.planner.target.aim import duties_after, grown, reached_by, shrunk
+from failover.planner.target.changes import replicas_after
+from failover.planner.target.room import Room
+from failover.planner.target.target import Targets, as_it_runs
+from failover.planner.target.whole import torn_now
+from failover.planner.together.groups import runs_in_each, wanted
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,6 +36,8 @@ class Intended:
     replicas: Mapping[WorkloadRef, int]
     own: Mapping[ClusterName, int]
     """The replicas of each cluster while no move is open, without those of workloads that run in each."""
+    target: Mapping[ClusterName, int]
+    """The replicas that each cluster should have now. Clusters that should serve no client have none."""
     names: Mapping[DNSName, frozenset[str]]
 
 
@@ -45,10 +49,15 @@ def compare(
     fleet = view_fleet(
         snapshot, policy, PlanRequest(run_kind=RunKind.SYNC, domain=domain, sources=(), by_person=True)
     )
-    busy, found = {name for name, _ in snapshot.busy}, {}
+    busy, room, found = {name for name, _ in snapshot.busy}, Room(fleet), {}
     for application in fleet.policy.applications:
-        duties, returns = duties_of(fleet, application), workload_returns(fleet, application)
-        intended = _intended(fleet, application, duties, returns)
+        running = as_it_runs(fleet, application, frozenset())
+        duties = duties_after(fleet, application, running)
+        at_rest = application.name in busy or all(one.at_rest for one in running.values())
+        targets = (
+            running if at_rest and not torn_now(fleet, application) else _targets(fleet, application, room)
+        )
+        intended = _intended(fleet, application, duties, targets)
         differences = [
             one
             for name, values in intended.names.items()
@@ -59,38 +68,39 @@ def compare(
             urgent = (one for one in differences if one.failing or one.code == "member-on")
             differences = [replace(one, command=explain) for one in urgent]
         else:
-            differences += (*_of_versions(fleet, application), *_of_replicas(fleet, application, returns))
+            differences += (*_of_versions(fleet, application), *of_replicas(fleet, application, targets))
             differences += _left_behind(fleet, application)
         differences += of_former_names(fleet, application)
         found[application.name] = (intended, tuple(differences))
     return found
 
 
-def _intended(
-    fleet: FleetView, application: Application, duties: Duties, returns: tuple[WorkloadFailback, ...]
-) -> Intended:
-    release = intended_release(fleet, application)
-    running = {
-        name
-        for item in returns
-        for name, level in item.account.level.items()
-        if level and name not in item.account.absent
-    }
+def _targets(fleet: FleetView, application: Application, room: Room) -> Targets:
+    """The targets that a `sync` would reach."""
+    growth = grown(fleet, application, room)
+    return shrunk(
+        fleet,
+        application,
+        growth,
+        reached_by(fleet, application, duties_after(fleet, application, growth.targets)),
+    )
+
+
+def _intended(fleet: FleetView, application: Application, duties: Duties, targets: Targets) -> Intended:
+    release, after = intended_release(fleet, application), replicas_after(fleet, targets)
     serving = {name for name, duty in duties.items() if duty is Duty.SERVES}
-    own: Counter[ClusterName] = Counter()
-    for item in returns:
-        own.update({} if runs_in_each(fleet, item.workload) else item.account.own)
+    own, target = Counter[ClusterName](), Counter[ClusterName]()
+    for ref, one in targets.items():
+        own.update({} if runs_in_each(fleet, one.workload) else one.replicas.resting)
+        target.update({name: after.get((name, ref), wanted(fleet, name, ref)) for name in one.goal})
     return Intended(
         own=own,
-        clusters=tuple(sorted(running | serving)),
+        target=target,
+        clusters=tuple(sorted(serving.union(+target))),
         version=release.version if release is not None else "",
         replicas={
-            item.workload.ref: sum(
-                level for name, level in item.account.level.items() if name not in item.account.absent
-            )
-            if runs_in_each(fleet, item.workload)
-            else item.account.total
-            for item in returns
+            ref: sum(one.goal.values()) if runs_in_each(fleet, one.workload) else one.replicas.total
+            for ref, one in targets.items()
         },
         names={
             name: intended_answers(fleet, application, name, duties)
@@ -169,39 +179,3 @@ def _of_versions(fleet: FleetView, application: Application) -> Iterator[Differe
             f"{some(lacking)} lacks {objects} of version {release.version} of {name}",
             _sync(application),
         )
-
-
-def _of_replicas(
-    fleet: FleetView, application: Application, returns: tuple[WorkloadFailback, ...]
-) -> Iterator[Difference]:
-    name = application.name
-
-    def difference(
-        code: str, subject: object, sentence: str, command: str = _sync(application)
-    ) -> Difference:
-        return Difference(
-            code=code, subject=str(subject), application=name, sentence=sentence, command=command
-        )
-
-    if any(item.substitutes for item in returns):
-        returns, _ = keep_whole(fleet, application, returns, frozenset())
-    for item in returns:
-        ref, total = item.workload.ref, item.account.total
-        if missing := missing_replicas(fleet, application, item.workload, item.account):
-            yield difference(
-                "too-few-replicas",
-                ref,
-                f"{name} has {total - missing} of {counted(total, 'replica')} of {ref}",
-            )
-        if extra := {one.cluster: one.state.wanted - one.after for one in item.substitutes}:
-            what = (
-                f"{counted(sum(extra.values()), 'replica')} of {ref}"
-                if any(extra.values())
-                else f"a raised minimum of {ref}"
-            )
-            yield difference(
-                "surplus-replicas", ref, f"{name} has {what} in {some(extra)} that no open move needs"
-            )
-    if application.name not in fleet.unproven and (torn := torn_now(fleet, application)):
-        command = f"failover deploy {name}" if application.predates_together else _sync(application)
-        yield difference("torn", name, torn_sentence(application, torn), command)

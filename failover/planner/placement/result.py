@@ -1,7 +1,7 @@
 """Turns the engine's answer for one workload into placement rows with reasons, additions and ready capacity."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
@@ -12,8 +12,8 @@ from failover.model.replicas import ReplicaMode
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import Loss, PlacementRequest, Targets
 from failover.planner.placement.adapter import JointPlacement
-from failover.planner.placement.claim_prepared import ClaimedReplicas, claim_prepared, running_beside_stuck
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
+from failover.planner.stuck import replicas_in
 from failover.planner.targets import broken_there
 
 
@@ -54,7 +54,7 @@ class Move:
     least: int = 0
     bound: bool = False
     stood_in: int = 0
-    """Lost replicas beyond `loss` that prepared ones have replaced, in clusters that get no step of growth."""
+    """Lost replicas beyond `loss` that spare ones have replaced, in clusters that get no step of growth."""
     capacity_lost: int = 0
     """These three as in `PlacementRequest`."""
 
@@ -113,14 +113,8 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
         bound=case.bound,
         capacity_lost=case.capacity_lost,
     )
-    taken = claim_prepared(fleet, case, given_up) if fleet.snapshot.prepared else {}
-    move = _with_prepared(move, taken) if taken else move
-    stood_in = (
-        running_beside_stuck(fleet, case, move.loss.replicas)
-        if fleet.request.run_kind is not RunKind.PREPARATION
-        else 0
-    )
-    return replace(move, stood_in=stood_in) if stood_in else move
+    uses_spares = fleet.spares and not case.single and fleet.request.run_kind is not RunKind.PREPARATION
+    return _with_spares(fleet, case, move, given_up) if uses_spares else move
 
 
 def _shrunk(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> tuple[Placement, ...]:
@@ -136,35 +130,67 @@ def _shrunk(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> 
     )
 
 
-def _with_prepared(move: Move, taken: Mapping[ClusterName, ClaimedReplicas]) -> Move:
-    """The move as if it added the replicas that were prepared on suspicion. They may not be ready yet."""
-    more = {addition.cluster: addition for addition in move.additions}
-    for cluster, found in taken.items():
-        after = more[cluster].after if cluster in more else found.after
-        more[cluster] = Addition(cluster=cluster, state=found.state, before=found.state.wanted, after=after)
-    credited = dict(move.credited)
-    for cluster, found in taken.items():
-        if found.credited:
-            credited[cluster] = more[cluster].ready + more[cluster].added
-    total = sum(found.replicas for found in taken.values())
+def _with_spares(
+    fleet: FleetView, case: PlacementRequest, move: Move, given_up: Collection[ClusterName]
+) -> Move:
+    """The move as if it added the spare replicas that stand in for the sources. They may not be ready yet."""
+    ref, lost = case.workload.ref, _ran_in_sources(fleet, case)
+    more, credited = {one.cluster: one for one in move.additions}, dict(move.credited)
+    rest, taken, stood_in = lost - case.loss.replicas, dict[ClusterName, int](), 0
+    for cluster in sorted(rule.cluster for rule in case.workload.placement):
+        spare, state = fleet.spares.get((cluster, ref)), fleet.state(cluster, ref)
+        if spare is None or state is None or cluster in given_up or not fleet.carries(cluster):
+            continue
+        if cluster in case.stuck:
+            stood_in += max(0, spare.replicas - replicas_in(case.stuck[cluster]))
+        elif (number := min(spare.replicas, max(rest, case.least - spare.before if lost else 0))) > 0:
+            rest, taken[cluster], before = rest - number, number, state.wanted - number
+            after = more[cluster].after if cluster in more else state.wanted
+            without = replace(state, wanted=before, ready=min(state.ready, before))
+            more[cluster] = Addition(cluster=cluster, state=without, before=before, after=after)
+            if fleet.credited(cluster) and not fleet.application_broken(case.application, cluster):
+                credited[cluster] = more[cluster].ready + more[cluster].added
+    total = sum(taken.values())
     return replace(
         move,
         loss=replace(move.loss, replicas=move.loss.replicas + total, kept=max(0, move.loss.kept - total)),
+        stood_in=max(0, min(stood_in, rest)),
         capacity_lost=max(0, move.capacity_lost - total),
         additions=tuple(more[cluster] for cluster in sorted(more)),
         credited=tuple(sorted(credited.items())),
         placements=tuple(
             replace(
                 row,
-                before=taken[row.cluster].state.wanted,
-                ready=min(row.ready, taken[row.cluster].state.wanted),
-                reason=f"{row.reason}; {taken[row.cluster].replicas} were prepared on suspicion",
+                before=more[row.cluster].before,
+                ready=more[row.cluster].ready,
+                reason=f"{row.reason}; {taken[row.cluster]} {_spare_since(fleet, case)}",
             )
             if row.cluster in taken
             else row
             for row in move.placements
         ),
     )
+
+
+def _spare_since(fleet: FleetView, case: PlacementRequest) -> str:
+    return (
+        "were prepared on suspicion"
+        if case.application.name in fleet.snapshot.suspected
+        else "run there already"
+    )
+
+
+def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
+    """The workload's replicas in the sources that no run has left yet; its demand if one was never read."""
+    ref, name = case.workload.ref, case.application.name
+    places = [
+        rule.cluster
+        for rule in case.workload.placement
+        if rule.cluster in fleet.sources and (rule.cluster, name) not in fleet.snapshot.away
+    ]
+    if places and case.loss.unknown:
+        return case.loss.demand
+    return sum(state.wanted - fleet.spare(one, ref) for one in places if (state := fleet.state(one, ref)))
 
 
 def _given_up(case: PlacementRequest, placed: JointPlacement) -> dict[ClusterName, int]:

@@ -11,6 +11,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.losses import PlacementRequest
 from failover.planner.steps.builder import Builder
 from failover.planner.stuck import quoted, replicas_in
+from failover.planner.target.cluster_replicas import cluster_replicas
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,8 +54,9 @@ def stuck_to_release(fleet: FleetView, case: PlacementRequest, capacity: int) ->
 
 def added_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName) -> int:
     """Replicas that our runs have added to the workload there."""
-    held = fleet.holdings_of(case.workload.ref).get(cluster)
-    return max(0, held.added) if held is not None else 0
+    seen, now = fleet.inventories.get(cluster), fleet.snapshot.now
+    found = cluster_replicas(fleet.moves, case.application.name, case.workload, cluster, seen, now)
+    return max(0, found.added) if found is not None else 0
 
 
 def release_stuck_steps(

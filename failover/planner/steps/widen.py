@@ -7,6 +7,7 @@ from failover.model.ids import ClusterName, StepId, ZoneName
 from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
+from failover.model.resting import RestingReplicas
 from failover.model.step_share import movable, running
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
 from failover.planner.steps.split import chain
@@ -32,7 +33,23 @@ def widen(former: Plan, kept: frozenset[StepId], latest: Plan, *, share: float =
         for part in latest.applications
     )
     split = (link for step in latest.steps for link in _split(step, applications, share))
-    return replace(latest, steps=(*old, *(_after(step, steps) for step in split)), applications=applications)
+    return replace(
+        latest,
+        steps=(*old, *(_after(step, steps) for step in split)),
+        applications=applications,
+        resting=_first_resting(former, latest),
+    )
+
+
+def _first_resting(former: Plan, latest: Plan) -> tuple[RestingReplicas, ...] | None:
+    """Resting replicas are recorded once: at the opening of the run."""
+    if former.resting is None:
+        return None
+    known = {(row.cluster, row.workload) for row in former.resting}
+    return (
+        *former.resting,
+        *(row for row in latest.resting or () if (row.cluster, row.workload) not in known),
+    )
 
 
 def _split(step: Step, applications: tuple[ApplicationPlan, ...], share: float) -> list[Step]:

@@ -11,7 +11,6 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, WorkloadRef
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.replicas import account_of
 from failover.planner.losses import (
     Loss,
     PlacementRequest,
@@ -25,6 +24,7 @@ from failover.planner.placement.adapter import JointPlacement, place_jointly
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.steps.release_stuck import added_there
 from failover.planner.stuck import replicas_in
+from failover.planner.target.resting import resting_of
 from failover.planner.together.groups import Group, groups_of, published_in, wanted
 
 Cases = Mapping[ApplicationName, Sequence[PlacementRequest]]
@@ -324,7 +324,7 @@ class _GroupPlan:
             for name in {*self._whole, *self._opened} - case.without_traffic
             if fleet.credited(name) and not fleet.application_broken(case.application, name)
         )
-        ran = sum(wanted(fleet, name, ref) - fleet.prepared(name, ref) for name in self._ran)
+        ran = sum(wanted(fleet, name, ref) - fleet.spare(name, ref) for name in self._ran)
         missing = added if kept or added or not (ran or self._deploys) else case.least
         return replace(
             case,
@@ -341,7 +341,7 @@ def _loss_without(fleet: FleetView, case: PlacementRequest, useless: frozenset[C
     The demand counts their ready replicas and also the replacements, so it is limited to the intended total.
     """
     found = measure_loss(fleet, case.application, case.workload, useless)
-    ran = account_of(fleet, case.application, case.workload).total
+    ran = resting_of(fleet, case.application)[case.workload.ref].total
     replicas = max(case.loss.replicas, min(found.replicas, ran - found.kept))
     return replace(found, replicas=replicas, demand=min(found.demand, max(ran, found.kept + replicas)))
 
@@ -365,7 +365,7 @@ def _failed_to_start(
         if group.least[case.workload.ref]
         and replicas_in(rows) >= (replicas := wanted(fleet, name, case.workload.ref))
         and (
-            added_there(fleet, case, name) + fleet.prepared(name, case.workload.ref) >= replicas
+            added_there(fleet, case, name) >= replicas
             or (case.application.dns and name not in published_in(fleet, case.application))
         )
         and fleet.has_run(case.application.name, case.workload)

@@ -10,11 +10,9 @@ from typing import Any
 
 from failover.controller.state.demand import DemandTracker
 from failover.controller.state.run_history import RunHistory
-from failover.execution.runs.displaced import displacements
-from failover.execution.runs.prepared import prepared_replicas, standing_preparations
-from failover.model.changes import EffectResult
+from failover.execution.runs.displaced import displacements, standing_preparations
 from failover.model.guard_settings import GuardSettings
-from failover.model.ids import ApplicationName, ClusterName, Epoch, RunId
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import (
     Autoscaler,
     ClusterInventory,
@@ -24,7 +22,7 @@ from failover.model.inventory import (
     WaitingReplicas,
     WorkloadState,
 )
-from failover.model.journal import Run, RunState, StepProgress, StepState
+from failover.model.journal import Run
 from failover.model.objects import (
     ClusterObjects,
     ObjectState,
@@ -47,13 +45,26 @@ from failover.model.policy import (
 )
 from failover.model.replicas import ReplicaMode
 from failover.model.snapshot import Snapshot
-from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step, WaitReadyStep, is_change
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner import end_preparation, plan, survivability
 from failover.planner.survival import LossOutcome
 from failover.policy.released import with_releases
-from tests.planner.fleet import NOW, THREE, WALL, World, address, dns, domain, entry, placed, records, verdict
+from tests.planner.fleet import (
+    NOW,
+    THREE,
+    WALL,
+    World,
+    address,
+    dns,
+    domain,
+    entry,
+    finished_run,
+    placed,
+    records,
+    verdict,
+)
 
 Place = tuple[str, WorkloadRef]
 
@@ -206,11 +217,11 @@ class Stage:
         return self.carry_out(self.plan(RunKind.PREPARATION, cluster))
 
     def end_preparation(self) -> Plan:
-        standing = standing_preparations(self.runs, unused=True)
-        snapshot = replace(self.snapshot, prepared=prepared_replicas(standing, self.runs, unused=True))
-        return self.carry_out(
-            end_preparation(snapshot, self.policy, [(run.id, run.plan) for run in standing])
-        )
+        standing = {run.id: run.plan for runs in standing_preparations(self.runs).values() for run in runs}
+        return self.carry_out(end_preparation(self.snapshot, self.policy, list(standing.items())))
+
+    def sync(self) -> Plan:
+        return self.carry_out(self.plan(RunKind.SYNC, by_person=True))
 
     def drain(self, cluster: str) -> Plan:
         return self.carry_out(self.plan(RunKind.DRAIN, cluster, by_person=True))
@@ -276,12 +287,11 @@ class Stage:
         return replace(
             world.snapshot,
             inventories=tuple(inventories.values()),
-            demands=self.demand.demands(policy, inventories, displaced),
+            demands=self.demand.demands(policy, inventories, displaced, NOW),
             displacements=displacements(self.runs),
             away=displaced.away,
-            holdings=history.holdings,
-            suspected=history.suspected,
-            prepared=prepared_replicas(standing_preparations(self.runs), self.runs),
+            resting=displaced.records,
+            suspected=frozenset(history.preparations),
             objects=tuple(map(self._objects, self.room)),
         )
 
@@ -343,7 +353,9 @@ class Stage:
             self._take(step)
             done.append(step)
         self.ready = Counter({place: self._gets_ready(place) for place in self.wanted})
-        self.runs.append(_run(made, done, len(self.runs)))
+        self.runs.append(
+            finished_run(made, done, f"run-{len(self.runs)}", WALL - timedelta(minutes=60 - len(self.runs)))
+        )
         assert self.stuck or len(done) == len(made.steps), "a step waits for ever"
         return made
 
@@ -390,26 +402,3 @@ class Stage:
                 f"{step.id} tears a published cluster"
             )
         assert step.after or place not in self.behind_probe, f"{step.id} stops the pods behind a probe"
-
-
-def _run(made: Plan, done: list[Step], number: int) -> Run:
-    at = WALL - timedelta(hours=1) + timedelta(minutes=number)
-    steps = {
-        step.id: StepProgress(
-            state=StepState.DONE, since=at, result=EffectResult.APPLIED if is_change(step) else None
-        )
-        if step in done
-        else StepProgress(state=StepState.FAILED, since=at)
-        for step in made.steps
-    }
-    return Run(
-        id=RunId(f"run-{number}"),
-        state=RunState.DONE if len(done) == len(steps) else RunState.PARTIAL,
-        plan=made,
-        actor="ada",
-        reason="",
-        opened_at=at,
-        closed_at=at,
-        epoch=Epoch(1),
-        steps=steps,
-    )

@@ -20,6 +20,7 @@ from failover.model.plan import RunKind
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
 from failover.planner import losses, planning, relocation
 from failover.planner.failback import failback
+from failover.planner.failback import steps as failback_steps
 from failover.planner.placement import adapter, free_capacity
 from failover.planner.records import ramp
 from failover.planner.steps import split
@@ -229,7 +230,7 @@ def home_at_once() -> list[Patch]:
 
 
 def home_unready() -> list[Patch]:
-    return [(failback, "_wait_for_originals", lambda *_, **__: [])]
+    return [(failback_steps, "_wait_for_originals", lambda *_, **__: [])]
 
 
 def home_without_names() -> list[Patch]:

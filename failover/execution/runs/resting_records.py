@@ -1,0 +1,110 @@
+"""Folds runs into the records of resting replicas: the last plan's record stands, and each change of replicas notes its number.
+
+The kind of a run and its end make no difference.
+"""
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import replace
+from datetime import datetime
+
+from failover.execution.runs.fold import touched
+from failover.execution.runs.older_plans import resting_in_older_plan
+from failover.execution.runs.reservations import changed_applications
+from failover.model.changes import ScaleChange
+from failover.model.ids import ApplicationName, ClusterName, RunId
+from failover.model.journal import Run, StepState
+from failover.model.policy import WorkloadRef
+from failover.model.resting import FormerLimits, RestingRecord, RestingRecords, RestingReplicas
+from failover.model.steps import ScaleField, ScaleStep
+
+Records = dict[WorkloadRef, dict[ClusterName, RestingRecord]]
+Event = tuple[bool, datetime, Run, ScaleStep | None]
+"""Whether its result is still awaited, its time, and the step of a run; no step for the opening."""
+
+
+def fold_resting(runs: Iterable[Run], before: RestingRecords) -> RestingRecords:
+    """The records after these runs. `before`: after all earlier ones."""
+    found: Records = {ref: dict(some) for ref, some in before.items()}
+    events = (event for one in runs for event in _events(one))
+    for *_, run, step in sorted(events, key=lambda event: event[:2]):
+        if step is None:
+            _record(found, run)
+        elif (known := found.get(step.workload, {}).get(step.cluster)) is not None:
+            found[step.workload][step.cluster] = _changed(known, run, step)
+    return found
+
+
+def in_force(
+    records: RestingRecords, moved: Collection[ApplicationName], open_runs: Collection[RunId]
+) -> RestingRecords:
+    """Forgets the workloads that are back at rest. `moved`: the applications with an open move."""
+    return {
+        ref: some
+        for ref, some in records.items()
+        if any(
+            not one.at_rest or one.resting.application in moved or one.run in open_runs
+            for one in some.values()
+        )
+    }
+
+
+def _events(run: Run) -> Iterator[Event]:
+    """A run that ended before it began records nothing."""
+    steps = run.steps.values()
+    if run.state.final and steps and not any(one.state is StepState.DONE or touched(one) for one in steps):
+        return
+    yield False, run.opened_at, run, None
+    for step in run.plan.scales:
+        if touched(progress := run.steps[step.id]):
+            yield progress.state is StepState.INTENDED, progress.since, run, step
+
+
+def _record(found: Records, run: Run) -> None:
+    rows, changed = run.plan.resting, changed_applications(run.plan)
+    for row in resting_in_older_plan(run, found) if rows is None else rows:
+        if row.application in changed:
+            some = found.setdefault(row.workload, {})
+            some[row.cluster] = _recorded(some.get(row.cluster), row, run.id)
+
+
+def _recorded(known: RestingRecord | None, row: RestingReplicas, run: RunId) -> RestingRecord:
+    if known is None or row.found is not None:
+        return RestingRecord(resting=row, run=run, set_to=row.replicas if row.found is None else row.found)
+    return replace(known, resting=row, run=run, unsure=())
+
+
+def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
+    """A change reads the number that it replaces, and so finds what a person has set since the plan was made."""
+    progress = run.steps[step.id]
+    sent = progress.intent.change if progress.intent is not None else None
+    before = sent.before if isinstance(sent, ScaleChange) else step.before
+    landed = progress.result is not None and progress.result.landed
+    known = replace(known, changed_at=progress.since, since=known.since or progress.since)
+    if step.field is ScaleField.AUTOSCALER_MIN:
+        known, limits = (
+            replace(known, resting=replace(known.resting, autoscaled=True)),
+            _limits(known, step, before),
+        )
+        if landed:
+            return replace(known, limits=limits, unsure=())
+        return replace(known, limits=limits or known.limits, unsure=(before, step.after))
+    if before and not known.resting.autoscaled and before not in (known.set_to, *known.unsure):
+        known = replace(known, resting=replace(known.resting, replicas=before), set_to=before)
+    return (
+        replace(known, set_to=step.after, unsure=())
+        if landed
+        else replace(known, unsure=(before, step.after))
+    )
+
+
+def _limits(known: RestingRecord, step: ScaleStep, before: int) -> FormerLimits | None:
+    """None once the former limits are back."""
+    former = known.limits
+    if former is None or before not in (former.minimum_set, *known.unsure):
+        former = FormerLimits(minimum=before, minimum_set=before)
+    if step.after <= former.minimum:
+        return None
+    if step.autoscaler_max is not None:
+        first = step.autoscaler_max_before if former.maximum is None else former.maximum
+        former = replace(former, maximum=first, maximum_set=step.autoscaler_max)
+    return replace(former, minimum_set=step.after)

@@ -1,0 +1,123 @@
+"""Plans the failback or the `sync` of several applications together, so that none holds the room of another."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from failover.model.ids import ClusterName
+from failover.model.plan import Shed
+from failover.model.policy import Application
+from failover.model.resources import minus, places_on, total
+from failover.model.steps import Phase, ScaleStep
+from failover.planner.failback.failback import Return, plan_failback
+from failover.planner.fleet_view import FleetView
+from failover.planner.losses import asked_by, is_single_writer
+from failover.planner.steps.builder import ApplicationSteps, Builder, ids
+from failover.planner.target.changes import changes_of
+from failover.planner.target.room import Room
+from failover.planner.target.target import Target, as_it_runs
+
+
+def plan_returns(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:
+    """One part for each application, in their order. Earlier tiers get the free room first."""
+    room, applications = Room(fleet), list(applications)
+    found = {
+        one.name: plan_failback(fleet, one, room) for one in sorted(applications, key=lambda one: one.tier)
+    }
+    if not fleet.sources and (first := _first_to_give_way(fleet, list(found.values()))) is not None:
+        found[first[0].name] = plan_failback(fleet, first[0], room, first[1])
+    returns = [found[one.name] for one in applications]
+    waiting = list(_waiting_for_room(fleet, returns))
+    return [_handing_over(fleet, one, waiting, room) for one in returns]
+
+
+def _first_to_give_way(
+    fleet: FleetView, returns: Sequence[Return]
+) -> tuple[Application, frozenset[ClusterName]] | None:
+    """Where applications wait for the room of each other's substitutes: the one of the last tier, and the clusters to leave."""
+    for one in sorted(returns, key=lambda one: -one.application.tier):
+        if one.part.plan.left_out or any(isinstance(step, ScaleStep) for step in one.part.steps):
+            continue
+        waiting = [target for target in one.targets.values() if target.no_room and not target.others_away]
+        clusters = frozenset(
+            name
+            for target in waiting
+            for name in target.goal
+            if target.replicas.at(name).added > 0
+            for ref, records in fleet.moves.records.items()
+            if (record := records.get(name)) is not None and record.set_to < record.resting.replicas
+            if (name, record.resting.application) not in fleet.snapshot.away and ref != target.ref
+        )
+        if clusters:
+            return one.application, clusters
+    return None
+
+
+def _waiting_for_room(fleet: FleetView, returns: Sequence[Return]) -> Iterator[tuple[Application, Target]]:
+    """The workloads that have fewer replicas in a cluster than rest there, also of applications outside the plan. Earlier tiers first."""
+    planned = {one.application.name: one.targets for one in returns if one.part.plan.left_out is None}
+    busy = {name for name, _ in fleet.snapshot.busy}
+    short = {
+        record.resting.application
+        for records in fleet.moves.records.values()
+        for record in records.values()
+        if record.set_to < record.resting.replicas
+    }
+    for application in sorted(fleet.policy.applications, key=lambda one: one.tier):
+        if application.name in short - busy - fleet.unproven.keys():
+            targets = planned.get(application.name) or as_it_runs(fleet, application, homes=frozenset())
+            yield from (
+                (application, one) for one in targets.values() if not is_single_writer(fleet, one.workload)
+            )
+
+
+def _handing_over(
+    fleet: FleetView, giver: Return, waiting: Sequence[tuple[Application, Target]], room: Room
+) -> ApplicationSteps:
+    """The part, with steps by which other workloads take the room that its substitutes leave. They come last."""
+    part = giver.part
+    leaving = [one for target in giver.targets.values() for one in changes_of(fleet, target) if one.added < 0]
+    if part.plan.left_out is not None or not leaving or not waiting:
+        return part
+    rows, notes = list[Shed](), list[str]()
+    for cluster in sorted(
+        {one.cluster for one in leaving if not room.refusals.get(one.cluster) or one.cluster in fleet.sources}
+    ):
+        gone = [one for one in leaving if one.cluster == cluster and one.state.autoscaler is None]
+        freed = total([one.state.requests for one in gone for _ in range(-one.added)])
+        for owner, target in waiting if gone else ():
+            state = fleet.state(cluster, target.ref)
+            lacking = target.replicas.at(cluster).resting - target.goal.get(cluster, 0)
+            if state is None or cluster not in target.goal or cluster in target.stuck or lacking <= 0:
+                continue
+            requests, before = asked_by(target.workload, state), target.goal[cluster]
+            fits = min(lacking, places_on(freed, requests))
+            freed = minus(freed, requests, fits)
+            fits += room.take(cluster, target.workload, state, lacking - fits)
+            if fits < lacking:
+                notes.append(
+                    f"{cluster} has room for {fits} of the {lacking} replicas of {target.ref} that {owner.name} gave up"
+                )
+            if fits:
+                target.goal[cluster] += fits
+                rows.append(
+                    Shed(
+                        owner=owner.name,
+                        workload=target.ref,
+                        cluster=cluster,
+                        before=before,
+                        after=before + fits,
+                        made_room_for=gone[0].state.ref,
+                    )
+                )
+    build = Builder(application=giver.application.name)
+    needs = ids(step for step in part.steps if isinstance(step, ScaleStep) and step.phase is Phase.RELEASE)
+    steps = (
+        build.regain(
+            row, needs=needs, reason=f"{row.owner} gets back what it gave up for {row.made_room_for}"
+        )
+        for row in rows
+    )
+    return ApplicationSteps(
+        plan=replace(part.plan, sheds=tuple(rows), notes=(*part.plan.notes, *notes)),
+        steps=(*part.steps, *steps),
+    )

@@ -1,0 +1,92 @@
+"""Describes a target in a plan: its rows, its notes, and the capacity that it leaves."""
+
+from collections.abc import Iterator
+
+from failover.model.plan import Placement
+from failover.model.policy import Application
+from failover.planner.fleet_view import FleetView
+from failover.planner.target.changes import changes_of
+from failover.planner.target.target import Target, Targets, homes_of, may_change
+from failover.planner.target.writers import runs_elsewhere, writer_homes
+
+
+def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
+    """One row for each cluster that has the workload."""
+    changes = {one.cluster: one for one in changes_of(fleet, target)}
+    for cluster in sorted(rule.cluster for rule in target.workload.placement):
+        state, resting = fleet.state(cluster, target.ref), target.replicas.at(cluster).resting
+        if state is None:
+            continue
+        after = changes[cluster].after if cluster in changes else state.wanted
+        if cluster in homes_of(fleet) and after:
+            reason = f"original cluster: {'already runs' if after == state.wanted else 'back to'} {after}"
+        elif after > state.wanted:
+            reason = f"gets {after - state.wanted} that are missing"
+        elif cluster in changes:
+            what = "cannot start all" if cluster in target.stuck else "substitute"
+            reason = f"{what}: removes {state.wanted - after}, keeps {after}"
+        else:
+            reason = f"keeps {after}"
+        known = cluster not in target.absent and fleet.fresh(cluster) and state.autoscaler is None
+        yield Placement(
+            workload=target.ref,
+            cluster=cluster,
+            before=state.wanted,
+            after=after,
+            ready=min(state.ready, state.wanted),
+            reason=reason,
+            own=resting if known else None,
+        )
+
+
+def notes_of(fleet: FleetView, target: Target) -> Iterator[str]:
+    """Says where the workload does not reach its resting replicas, and what a person should know before it does."""
+    ref, changes = target.ref, {one.cluster: one for one in changes_of(fleet, target)}
+    for cluster, goal in target.goal.items():
+        state, row = fleet.state(cluster, ref), target.replicas.at(cluster)
+        if state is None:
+            if row.resting and cluster in homes_of(fleet):
+                yield f"{ref} does not exist in {cluster} any more; it ran {row.resting} replicas there"
+            continue
+        if cluster in homes_of(fleet) and state.wanted and row.resting:
+            ran = f"{cluster} runs {state.wanted} replicas of {ref} again"
+            follows = state.autoscaler is not None and state.wanted < row.resting
+            yield (
+                f"{ran}; its autoscaler adds more with the load, up to the former {row.resting}"
+                if follows
+                else f"{ran}: duplicates until the substitute clusters shrink"
+            )
+        if lacking := target.no_room.get(cluster):
+            yield f"{cluster} has no room yet for {lacking} of its {goal + lacking} replicas of {ref}"
+        if goal > row.resting and row.added > 0 and not target.single:
+            if not may_change(fleet, cluster):
+                yield f"{cluster} is unreachable and keeps its {state.wanted} replicas of {ref}"
+            elif target.others_away:
+                yield f"{cluster} keeps {goal - row.resting} more replicas of {ref} for another lost cluster"
+        if (
+            goal
+            and cluster in changes
+            and changes[cluster].minimum is not None
+            and state.autoscaler is not None
+        ):
+            yield f"{cluster} shrinks through its autoscaler {state.autoscaler.name}"
+    for cluster in runs_elsewhere(fleet, target)[0] if target.single else ():
+        if target.replicas.at(cluster).added <= 0:
+            yield f"{cluster} also runs {ref}, though no run started it there; it stops first"
+        home = writer_homes(fleet, target)[0]
+        yield f"{ref} stops in {cluster} and starts in {home} with the data that lie there: failover copies none"
+
+
+def capacity_of(fleet: FleetView, application: Application, targets: Targets) -> tuple[int, int]:
+    """(demand, capacity after the run), both in replicas of all workloads."""
+    demand, capacity = 0, 0
+    for target in targets.values():
+        total = sum(
+            row.after if row.after != row.before or row.cluster in homes_of(fleet) else row.ready
+            for row in placement_rows(fleet, target)
+            if row.cluster in target.goal and (row.cluster in fleet.sources or fleet.credited(row.cluster))
+        )
+        known = fleet.demands.get((application.name, target.ref))
+        demand += total if known is None else min(known.replicas, target.replicas.total)
+        capacity += total
+    return demand, capacity

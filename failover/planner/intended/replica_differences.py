@@ -1,0 +1,59 @@
+"""Compares the replicas of each workload with its target."""
+
+from collections.abc import Iterator
+
+from failover.model.policy import Application
+from failover.model.text import counted, some
+from failover.planner.fleet_view import FleetView
+from failover.planner.intended.difference import Difference
+from failover.planner.target.changes import changes_of
+from failover.planner.target.target import Target, Targets
+from failover.planner.target.whole import torn_now
+from failover.planner.together.torn import torn_sentence
+
+
+def of_replicas(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:
+    """`targets`: those that a `sync` would reach."""
+    name, sync = application.name, f"failover sync {application.name}"
+    torn = torn_now(fleet, application) if name not in fleet.unproven else {}
+    for ref, target in targets.items():
+        mended = any(ref in refs for refs in torn.values())
+        if not mended and (found := _of_workload(fleet, application, target)) is not None:
+            yield Difference(
+                code=found[0], subject=str(ref), application=name, sentence=found[1], command=sync
+            )
+    if torn:
+        command = f"failover deploy {name}" if application.predates_together else sync
+        sentence = torn_sentence(application, torn)
+        yield Difference(code="torn", subject=name, application=name, sentence=sentence, command=command)
+
+
+def _of_workload(fleet: FleetView, application: Application, target: Target) -> tuple[str, str] | None:
+    """The code and the sentence. Replicas that were prepared on suspicion are no difference: automation removes them."""
+    name, ref, changes = application.name, target.ref, list(changes_of(fleet, target))
+    if not target.counted:
+        return None
+    more = {one.cluster: one.added for one in changes if one.added > 0}
+    fewer = {one.cluster: -one.added for one in changes if one.shrinks}
+    if (stuck := fewer.keys() & target.stuck.keys()) and more:
+        what = counted(sum(target.stuck[one] for one in stuck), "replica")
+        return (
+            "stuck-replicas",
+            f"{name} has {what} of {ref} that cannot start in {some(sorted(stuck))}; {some(more)} can run them",
+        )
+    total = target.replicas.total
+    if (missing := sum(more.values()) - sum(fewer.values()) + target.unplaced) > 0:
+        return "too-few-replicas", f"{name} has {total - missing} of {counted(total, 'replica')} of {ref}"
+    if more:
+        what = counted(sum(more.values()), "replica")
+        return "misplaced-replicas", f"{name} runs {what} of {ref} in {some(fewer)} instead of {some(more)}"
+    if fewer and name not in fleet.snapshot.suspected:
+        what = counted(sum(fewer.values()), "replica") if any(fewer.values()) else "a raised minimum"
+        return "surplus-replicas", f"{name} has {what} of {ref} in {some(fewer)} that no open move needs"
+    if target.no_room and not fleet.snapshot.away and not target.replicas.derived:
+        what = counted(sum(target.no_room.values()), "replica")
+        return (
+            "misplaced-replicas",
+            f"{name} runs {what} of {ref} elsewhere, because {some(target.no_room)} has no room for them",
+        )
+    return None

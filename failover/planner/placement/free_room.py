@@ -1,0 +1,47 @@
+"""Works out the room that a plan may use: what is free in each cluster, less what is on its way there."""
+
+from collections import Counter
+
+from failover.model.ids import ApplicationName
+from failover.model.resources import Resources
+from failover.planner.fleet_view import FleetView
+from failover.planner.placement.free_capacity import FreeCapacity
+
+
+def free_room(fleet: FleetView, concerned: tuple[ApplicationName, ...]) -> FreeCapacity:
+    """Free capacity of every cluster, less all replicas that have no node yet, ours or not, and
+    less those that unfinished runs will ask for.
+
+    Replicas that a run has planned and not yet ordered stay available to a plan for the same application: it replaces
+    that part of the run. Where a cluster grows, replicas that found no node wait for new ones, and take their room.
+    """
+    assumed = {name: entry.assumed_free for name, entry in fleet.entries.items() if entry.assumed_free}
+    if "no-capacity" in fleet.request.overrides:
+        empty = [name for name, inventory in fleet.inventories.items() if inventory.capacity_unknown]
+        assumed = dict.fromkeys(empty, _asked_in_sources(fleet)) | assumed
+    free = FreeCapacity(fleet.inventories, assumed)
+    coming = [
+        (cluster, state, state.asked - state.counted if cluster in assumed else state.arriving)
+        for (cluster, _), state in fleet.states.items()
+        if state.exists
+    ]
+    coming += [
+        (item.cluster, state, item.replicas)
+        for item in fleet.snapshot.reserved
+        if (state := fleet.state(item.cluster, item.workload)) is not None
+        and (item.sent or item.application not in concerned)
+    ]
+    for cluster, state, replicas in coming:
+        fits = min(replicas, free.places(cluster, state.requests, state.scheduling)) if replicas > 0 else 0
+        if fits:
+            free.take(cluster, state.requests, fits, state.scheduling)
+    return free
+
+
+def _asked_in_sources(fleet: FleetView) -> Resources:
+    """What all replicas in the sources ask for: the room that a person vouches for by `--override no-capacity`."""
+    asked: Counter[str] = Counter()
+    for (cluster, _), state in fleet.states.items():
+        if cluster in fleet.sources:
+            asked.update({name: amount * state.wanted for name, amount in state.requests.amounts()})
+    return Resources.of(asked)

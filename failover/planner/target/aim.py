@@ -1,0 +1,125 @@
+"""Puts the parts of a target together, for a failback, a `sync`, the end of a preparation, and `status`."""
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from failover.model.ids import ClusterName
+from failover.model.plan import RunKind
+from failover.model.policy import Application
+from failover.model.reasons import Refusal
+from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
+from failover.planner.intended.names import Duties, Duty, Outlook, duties_of
+from failover.planner.records.clients import expecting_clients
+from failover.planner.target.changes import replicas_after
+from failover.planner.target.missing import move_stuck, place_missing
+from failover.planner.target.room import Room
+from failover.planner.target.target import Targets, as_it_runs, give_back, homes_of, return_to_rest
+from failover.planner.target.whole import complete, keep_whole
+from failover.planner.target.writers import bring_writers_home
+from failover.planner.together.groups import published_in
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Growth:
+    """The targets with all additions, before any substitute goes. `refusal`: why the application cannot return."""
+
+    targets: Targets
+    refusal: Refusal | None = None
+
+
+def grown(fleet: FleetView, application: Application, room: Room) -> Growth:
+    """Takes the room of the additions. Automation's end of a preparation adds nothing."""
+    targets, kind = as_it_runs(fleet, application, homes_of(fleet)), fleet.request.run_kind
+    if kind is RunKind.PREPARATION:
+        return Growth(targets=targets)
+    return_to_rest(fleet, application, targets, room)
+    crowded = _room_refusal(fleet, application, targets, room)
+    writers = bring_writers_home(fleet, application, targets)
+    incomplete = complete(fleet, application, targets, room)
+    if kind is RunKind.SYNC:
+        place_missing(fleet, application, targets, room)
+        targets = move_stuck(fleet, application, targets, room)
+    return Growth(targets=targets, refusal=incomplete or writers or crowded)
+
+
+def _room_refusal(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Refusal | None:
+    """Refuses a home that has no room for what it ran before (I26), unless our own substitutes hold that room."""
+    for target in targets.values():
+        for home in sorted(homes_of(fleet) & target.no_room.keys()) if not target.replicas.derived else ():
+            state, missing = fleet.states[home, target.ref], -target.replicas.at(home).added
+            fits = target.change(home) + room.places(home, target.workload, state)
+            if missing <= fits + room.held_by_substitutes(home, target.workload, state) and not target.single:
+                continue
+            refusal = Refusal(
+                code="no-target",
+                sentence=(
+                    f"{home} has room for {fits} of the {missing} replicas of {target.ref} that return; the substitute "
+                    "clusters stay as they are"
+                ),
+                evidence=(f"room={fits}", f"missing={missing}"),
+                application=application.name,
+                overridable=True,
+            )
+            if not fleet.overridden(refusal):
+                return refusal
+            for one in (one for one in targets.values() if home in one.no_room):
+                one.goal[home] += one.no_room.pop(home)
+    return None
+
+
+def shrunk(
+    fleet: FleetView,
+    application: Application,
+    growth: Growth,
+    reached: Collection[ClusterName],
+    published: Collection[ClusterName] = (),
+    making_room: Collection[ClusterName] = (),
+) -> Targets:
+    """The targets without the substitutes that nothing needs. `reached`: clusters whose replicas get clients; `published`: those
+    that keep their clients in any case.
+    """
+    targets = {ref: one.copy() for ref, one in growth.targets.items()}
+    if not any(
+        one.replicas.at(name).resting < goal or one.change(name)
+        for one in targets.values()
+        for name, goal in one.goal.items()
+    ):
+        return targets
+    idle = expecting_clients(fleet, application).difference(reached)
+    for target in targets.values():
+        if target.counted or fleet.request.run_kind is not RunKind.SYNC:
+            give_back(fleet, application, target, idle, making_room)
+    keep_whole(fleet, application, targets, published)
+    return targets
+
+
+def duties_after(
+    fleet: FleetView, application: Application, targets: Targets, renewed: Collection[ClusterName] = ()
+) -> Duties:
+    """The duties of the clusters once they have these targets. None gets new clients with too few of its resting replicas."""
+    outlook = Outlook(replicas=replicas_after(fleet, targets), returning=homes_of(fleet), renewed=renewed)
+    duties = duties_of(fleet, application, outlook)
+    short = {
+        name
+        for one in targets.values()
+        for name, goal in one.goal.items()
+        if not one.single
+        and goal < LEAST_READY * one.replicas.at(name).resting
+        and duties.get(name) is Duty.SERVES
+    }
+    return (
+        {**duties, **dict.fromkeys(short - published_in(fleet, application), Duty.EITHER)}
+        if short
+        else duties
+    )
+
+
+def reached_by(fleet: FleetView, application: Application, duties: Duties) -> frozenset[ClusterName]:
+    """The clusters that get clients once the names follow these duties."""
+    published = published_in(fleet, application)
+    return frozenset(
+        name
+        for name, duty in duties.items()
+        if duty is Duty.SERVES or (name in published and not duty.leaves)
+    )

@@ -1,0 +1,130 @@
+"""Turns a target into the numbers to set: a workload's replicas, or the limits of its autoscaler."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from failover.model.ids import ClusterName, StepId
+from failover.model.inventory import Autoscaler, WorkloadState
+from failover.model.resting import FormerLimits, Place
+from failover.model.steps import Phase, Step
+from failover.planner.fleet_view import FleetView
+from failover.planner.steps.builder import Builder, ids
+from failover.planner.target.target import Target, Targets, may_change
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Change:
+    """One cluster that gets `after` replicas. `minimum`, `maximum`: its autoscaler's limits, None if unchanged."""
+
+    cluster: ClusterName
+    state: WorkloadState
+    after: int
+    minimum: int | None = None
+    maximum: int | None = None
+
+    @property
+    def added(self) -> int:
+        """Below 0 for removed replicas."""
+        return self.after - self.state.wanted
+
+    @property
+    def shrinks(self) -> bool:
+        return self.added < 0 or self.minimum is not None
+
+
+def changes_of(fleet: FleetView, target: Target) -> Iterator[Change]:
+    """The clusters in which a number differs from the target. For an autoscaler the target is a minimum."""
+    for cluster, goal in sorted(target.goal.items()):
+        row = target.replicas.at(cluster)
+        if goal == row.current and row.limits is None:
+            continue
+        state = fleet.state(cluster, target.ref)
+        if state is None:
+            continue
+        if state.autoscaler is not None and (state.wanted or not goal):
+            yield from _of_autoscaler(fleet, target, cluster, state, state.autoscaler)
+        elif goal != state.wanted:
+            yield Change(cluster=cluster, state=state, after=goal)
+
+
+def _of_autoscaler(
+    fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
+) -> Iterator[Change]:
+    row, goal = target.replicas.at(cluster), target.goal[cluster]
+    former, minimum = _former_limits(fleet, cluster, state, autoscaler, row.limits), autoscaler.min_replicas
+    if former is not None and may_change(fleet, cluster):
+        minimum = former.minimum if goal <= row.resting else max(former.minimum, goal)
+    if former is not None and minimum < autoscaler.min_replicas:
+        maximum = _maximum_after(autoscaler, former, minimum)
+        yield Change(
+            cluster=cluster, state=state, after=min(goal, state.wanted), minimum=minimum, maximum=maximum
+        )
+    elif state.wanted and not goal:
+        yield Change(cluster=cluster, state=state, after=0)
+
+
+def _former_limits(
+    fleet: FleetView,
+    cluster: ClusterName,
+    state: WorkloadState,
+    autoscaler: Autoscaler,
+    former: FormerLimits | None,
+) -> FormerLimits | None:
+    """The limits of the manifest that was deployed meanwhile, or else those before the runs."""
+    deployed = fleet.snapshot.deployed_limits.get((cluster, state.ref))
+    if deployed is None:
+        return former
+    # A deploy raises the maximum just as far as the minimum that it keeps.
+    highest = autoscaler.max_replicas
+    raised = highest == autoscaler.min_replicas or (former is not None and highest == former.maximum_set)
+    return FormerLimits(
+        minimum=deployed[0],
+        minimum_set=autoscaler.min_replicas,
+        maximum=deployed[1],
+        maximum_set=highest if raised else None,
+    )
+
+
+def _maximum_after(autoscaler: Autoscaler, former: FormerLimits, minimum: int) -> int | None:
+    """The former `maxReplicas`, as far as the minimum allows; None if no run raised it, or it has changed since."""
+    if former.maximum is None or autoscaler.max_replicas != former.maximum_set:
+        return None
+    found = max(former.maximum, minimum)
+    return found if found < autoscaler.max_replicas else None
+
+
+def replicas_after(fleet: FleetView, targets: Targets) -> dict[Place, int]:
+    """The replicas of each workload and cluster that change."""
+    return {
+        (one.cluster, ref): one.after for ref, target in targets.items() for one in changes_of(fleet, target)
+    }
+
+
+def shrink_steps(build: Builder, change: Change, needs: tuple[StepId, ...], reason: str) -> list[Step]:
+    """An autoscaler gets its limits back and shrinks with the load. It never stops the last replica."""
+    steps: list[Step] = []
+    if change.minimum is not None:
+        steps.append(
+            build.scale_minimum(
+                change.cluster,
+                change.state,
+                after=change.minimum,
+                maximum=change.maximum,
+                phase=Phase.RELEASE,
+                needs=needs,
+                reason="restores the autoscaler's limits; it then shrinks with the load",
+            )
+        )
+    if change.added < 0 and (not steps or not change.after):
+        steps.append(
+            build.scale(
+                change.cluster,
+                change.state.ref,
+                before=change.state.wanted,
+                after=change.after,
+                phase=Phase.RELEASE,
+                needs=(*needs, *ids(steps)),
+                reason=reason,
+            )
+        )
+    return steps

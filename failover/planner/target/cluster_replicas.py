@@ -1,0 +1,164 @@
+"""Compares the record of one workload in one cluster with its last reading: which replicas rest there, and which are ours."""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
+from failover.model.policy import Application, Workload
+from failover.model.resting import FormerLimits, Place, RestingRecord, RestingRecords, SpareReplicas, Spares
+from failover.model.time import Now
+
+OUR_MANAGER = "failover-e"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OpenMoves:
+    """`away`: clusters that an application was moved away from. Its replicas there are duplicates (I27)."""
+
+    away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
+    records: RestingRecords = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterReplicas:
+    """`current`: the resting replicas with our changes, and without an autoscaler's. `found`: see `RestingReplicas`."""
+
+    resting: int
+    current: int
+    found: int | None = None
+    waived: int = 0
+    limits: FormerLimits | None = None
+    by_person: bool = False
+    """A person has set the number since it was recorded."""
+
+    @property
+    def added(self) -> int:
+        """Below 0 for replicas that our runs have removed."""
+        return self.current - self.resting
+
+
+def cluster_replicas(
+    moves: OpenMoves,
+    application: ApplicationName,
+    workload: Workload,
+    cluster: ClusterName,
+    seen: ClusterInventory | None,
+    now: Now,
+) -> ClusterReplicas | None:
+    """None if there is neither a record nor a reading."""
+    state = seen.workload(workload.ref) if seen is not None else None
+    record = moves.records.get(workload.ref, {}).get(cluster)
+    if record is None:
+        number = state.wanted if state is not None else None
+        return None if number is None else ClusterReplicas(resting=number, current=number, found=number)
+    kept = ClusterReplicas(
+        resting=record.resting.replicas,
+        current=max(record.set_to, record.limits.minimum_set if record.limits and record.set_to else 0),
+        waived=record.resting.waived,
+        limits=record.limits,
+    )
+    if seen is None or state is None:
+        return kept
+    outdated = record.changed_at is not None and now.wall_of(seen.taken_mono) <= record.changed_at
+    away = (cluster, application) in moves.away
+    if state.autoscaler is not None:
+        kept = kept if outdated else _with_minimum(kept, record, state.autoscaler)
+        return _autoscaled(kept, record, state, state.autoscaler, away=away)
+    if outdated or state.wanted in (record.set_to, *record.unsure):
+        settled = outdated or state.wanted == record.set_to
+        return replace(kept, current=state.wanted, found=None if settled else state.wanted, limits=None)
+    kept = replace(kept, current=state.wanted, found=state.wanted, limits=None)
+    # Stopping the duplicates of a cluster that was left sets no number to return to, and manifests bring a deleted workload back.
+    stopped = not state.wanted and (away or (not state.exists and workload.released is not None))
+    if stopped or is_ours(state.managers):
+        return kept
+    waived = max(0, record.set_to - kept.resting) if state.exists and not away else 0
+    return replace(kept, resting=state.wanted, waived=kept.waived + waived, by_person=True)
+
+
+def is_ours(managers: tuple[str, ...]) -> bool:
+    """Whether failover wrote the number last. An API server may name no manager."""
+    return bool(managers) and managers[-1].startswith(OUR_MANAGER)
+
+
+def _with_minimum(kept: ClusterReplicas, record: RestingRecord, autoscaler: Autoscaler) -> ClusterReplicas:
+    """A minimum that a person has set replaces the former one."""
+    limits = kept.limits
+    if limits is None or autoscaler.min_replicas == limits.minimum_set:
+        return kept
+    if autoscaler.min_replicas in record.unsure or is_ours(autoscaler.managers):
+        return replace(kept, limits=replace(limits, minimum_set=autoscaler.min_replicas))
+    return replace(kept, limits=None, found=record.set_to, waived=kept.waived + max(0, kept.added))
+
+
+def _autoscaled(
+    kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, autoscaler: Autoscaler, *, away: bool
+) -> ClusterReplicas:
+    """The autoscaler follows the load, so only its minimum is ours, and the start of a workload that rested at 0."""
+    if not state.wanted:
+        ours = away or not record.set_to
+        found = 0 if record.set_to and kept.limits is None else kept.found
+        return replace(kept, resting=kept.resting if ours else 0, current=0, found=found)
+    if kept.limits is not None:
+        return replace(kept, current=max(kept.resting, autoscaler.min_replicas, 1))
+    if not record.resting.autoscaled and kept.resting < record.set_to <= autoscaler.min_replicas:
+        return kept  # a deploy has brought the autoscaler, and holds our replicas by its minimum
+    if record.set_to and not kept.resting:
+        return replace(kept, current=max(min(record.set_to, state.wanted), autoscaler.min_replicas))
+    resting = (kept.resting if away else 0) or state.wanted
+    return replace(kept, resting=resting, current=resting, found=state.wanted)
+
+
+def replicas_by_cluster(
+    moves: OpenMoves,
+    application: ApplicationName,
+    workload: Workload,
+    inventories: Mapping[ClusterName, ClusterInventory],
+    now: Now,
+) -> dict[ClusterName, ClusterReplicas]:
+    """Of the clusters of its placement that are known, and of those that have left it since they were recorded."""
+    names = dict.fromkeys(
+        (*(rule.cluster for rule in workload.placement), *moves.records.get(workload.ref, ()))
+    )
+    found = (
+        (name, cluster_replicas(moves, application, workload, name, inventories.get(name), now))
+        for name in names
+    )
+    return {name: one for name, one in found if one is not None}
+
+
+def spare_replicas(
+    moves: OpenMoves,
+    applications: Iterable[Application],
+    inventories: Mapping[ClusterName, ClusterInventory],
+    now: Now,
+    failing: Collection[ClusterName] = (),
+) -> Spares:
+    """The replicas of ours that no open move needs, as after a preparation or an aborted drain.
+
+    `failing` clusters have them last: clients may have needed what ran there.
+    """
+    found: dict[Place, SpareReplicas] = {}
+    for application in applications if moves.records else ():
+        for workload in (one for one in application.workloads if one.ref in moves.records):
+            rows = replicas_by_cluster(moves, application.name, workload, inventories, now)
+            placed = {rule.cluster for rule in workload.placement}
+            here = {
+                name: one
+                for name, one in rows.items()
+                if name in placed and (name, application.name) not in moves.away
+            }
+            spare = sum(one.current for one in here.values()) - sum(one.resting for one in rows.values())
+            for name in (
+                sorted(here, key=lambda name: (name in failing, -here[name].added, name)) if spare > 0 else ()
+            ):
+                state = inventories[name].workload(workload.ref) if name in inventories else None
+                wanted = state.wanted if state is not None else 0
+                number = min(spare, min(wanted, here[name].current) - here[name].resting)
+                if number > 0:
+                    spare -= number
+                    found[name, workload.ref] = SpareReplicas(
+                        application=application.name, before=wanted - number, after=wanted
+                    )
+    return found

@@ -1,0 +1,64 @@
+"""Divides a total of replicas by a placement, without regard to room: the resting replicas after a deploy or an edit during a move."""
+
+import heapq
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+
+from failover.model.codec import digest
+from failover.model.ids import ClusterName
+from failover.model.policy import PlacementRule, Strategy, Workload
+
+
+@lru_cache(maxsize=4096)
+def _digest(*parts: object) -> str:
+    return digest(parts)[:8]
+
+
+def placement_digest(workload: Workload) -> str:
+    """It changes with every edit that bears on the division."""
+    return _digest(workload.placement, workload.spread, workload.strategy, workload.standby)
+
+
+def divided(
+    total: int, workload: Workload, former: Mapping[ClusterName, int], least: Mapping[ClusterName, int]
+) -> dict[ClusterName, int]:
+    """The total over the clusters of the placement: minimums, then standbys, then by group and weight. Clusters keep their `least`.
+
+    Prices, free room and spreads decide nothing here. A workload that they place keeps its `former` proportions.
+    """
+    rules = sorted(workload.placement, key=lambda rule: (rule.group, -rule.weight, rule.cluster))
+    found = {rule.cluster: least.get(rule.cluster, 0) for rule in rules}
+    later = [rule for rule in rules if rule.weight and rule.group > rules[0].group]
+    for rule, number in (
+        *((rule, rule.min_replicas) for rule in rules),
+        *((rule, workload.standby) for rule in later[:1]),
+    ):
+        found[rule.cluster] += max(0, min(number - found[rule.cluster], total - sum(found.values())))
+    by_weight = workload.strategy is Strategy.BALANCE and not workload.spread
+    if not by_weight and any(former.get(rule.cluster) for rule in rules):
+        rules = [
+            PlacementRule(
+                cluster=rule.cluster, weight=former.get(rule.cluster, 0), max_replicas=rule.max_replicas
+            )
+            for rule in rules
+        ]
+    return filled(total, rules, found)
+
+
+def filled(
+    total: int, rules: Iterable[PlacementRule], start: Mapping[ClusterName, int]
+) -> dict[ClusterName, int]:
+    """Adds replicas up to the total, one by one where a cluster is furthest below its weight. Maximums hold."""
+    found = dict(start)
+
+    def turn(rule: PlacementRule) -> tuple[int, float, ClusterName]:
+        return rule.group, (found.get(rule.cluster, 0) + 0.5) / rule.weight, rule.cluster
+
+    by_name = {rule.cluster: rule for rule in rules if rule.weight}
+    turns, missing = sorted(map(turn, by_name.values())), total - sum(found.values())
+    while turns and missing > 0:
+        rule = by_name[heapq.heappop(turns)[2]]
+        if rule.max_replicas is None or found.get(rule.cluster, 0) < rule.max_replicas:
+            found[rule.cluster], missing = found.get(rule.cluster, 0) + 1, missing - 1
+            heapq.heappush(turns, turn(rule))
+    return found

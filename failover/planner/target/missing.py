@@ -1,0 +1,130 @@
+"""Finds a place for the replicas that a total lacks, and for those that cannot start where they are. Only `sync` does that."""
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application
+from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
+from failover.planner.losses import candidates
+from failover.planner.records.clients import client_weights
+from failover.planner.target.division import filled
+from failover.planner.target.room import Room
+from failover.planner.target.target import Target, Targets, may_change
+from failover.planner.together.groups import group_by_workload, runs_in_each
+
+
+def is_divided(fleet: FleetView, application: Application, target: Target) -> bool:
+    """Whether a `sync` may decide how many replicas of it each cluster runs."""
+    states = (fleet.state(name, target.ref) for name in target.goal)
+    return (
+        target.counted
+        and application.name not in fleet.unproven
+        and not target.single
+        and not runs_in_each(fleet, target.workload)
+        and not any(state is not None and state.autoscaler is not None for state in states)
+    )
+
+
+def place_missing(fleet: FleetView, application: Application, targets: Targets, room: Room) -> None:
+    """Adds substitutes up to each total. Replicas that were shed for an open move wait for its failback."""
+    for target in targets.values():
+        missing = target.needed - sum(target.goal.values())
+        if missing > 0 and is_divided(fleet, application, target):
+            missing -= _add(fleet, application, targets, target, missing, room)
+            shed = (
+                min(count, room.held_by_substitutes(name, target.workload, fleet.states[name, target.ref]))
+                for name, count in target.no_room.items()
+                if fleet.snapshot.away
+            )
+            target.unplaced = max(0, missing - sum(shed))
+
+
+def move_stuck(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Targets:
+    """The targets in which stuck replicas run, and rest, elsewhere; the same targets unless all of them find a place.
+
+    A cluster that would keep too few for its clients gives up all replicas of the application, and so leaves its names.
+    """
+    if not any(one.stuck for one in targets.values()):
+        return targets
+    found, savepoint = {ref: one.copy() for ref, one in targets.items()}, room.savepoint()
+    given_up = {
+        name
+        for one in targets.values()
+        for name, stuck in one.stuck.items()
+        if application.dns and is_divided(fleet, application, one) and may_change(fleet, name)
+        if one.replicas.at(name).current - stuck < LEAST_READY * one.replicas.at(name).resting
+        if not any(
+            other.single and other.goal.get(name) for other in targets.values() if application.together
+        )
+    }
+    for target in (one for one in found.values() if not one.single):
+        divided, before = is_divided(fleet, application, target), dict(target.goal)
+        for name in filter(lambda name: may_change(fleet, name), before):
+            running = target.replicas.at(name).current - target.stuck.get(name, 0)
+            if name in given_up and (name, target.ref) not in fleet.keep_one:
+                target.goal[name] = 0
+            elif name in target.stuck and divided:
+                target.goal[name] = min(before[name], max(running, 1))
+        moved = sum(before.values()) - sum(target.goal.values()) if divided else 0
+        if _add(fleet, application, found, target, moved, room, given_up) < moved:
+            room.rollback(savepoint)
+            return targets
+        _rest_there(target, before)
+    return found
+
+
+def _rest_there(target: Target, before: dict[ClusterName, int]) -> None:
+    """Resting replicas that move rest in their new cluster. Otherwise the next `sync` would move them back."""
+    resting = target.replicas.resting
+    lowered = {
+        name: goal for name, goal in target.goal.items() if goal < min(before[name], resting.get(name, 0))
+    }
+    moved = sum(min(before[name], resting[name]) - goal for name, goal in lowered.items())
+    resting |= {
+        name: resting[name] - min(before[name], resting[name]) + goal for name, goal in lowered.items()
+    }
+    for name, goal in target.goal.items():
+        more = min(moved, max(0, goal - before[name]))
+        resting[name], moved = resting.get(name, 0) + more, moved - more
+    target.replicas = target.replicas.with_resting(resting)
+
+
+def _add(
+    fleet: FleetView,
+    application: Application,
+    targets: Targets,
+    target: Target,
+    replicas: int,
+    room: Room,
+    closed: Collection[ClusterName] = (),
+) -> int:
+    """Adds replicas where clients go, and where the rest of its group runs. Returns how many found room."""
+    if not replicas:
+        return 0
+    workload, goal = target.workload, target.goal
+    group = group_by_workload(fleet, application).get(target.ref)
+    weights = client_weights(fleet, application, workload)
+    open_to = {
+        name: (rule, state)
+        for name, (rule, state) in candidates(fleet, application, workload, room.refusals, {}).items()
+        if name in goal and name not in target.stuck and name not in closed
+        if group is None or any(targets[ref].goal.get(name) for ref in group.least)
+    }
+    rules = [
+        replace(
+            rule,
+            group=rule.group if weights.get(name) else rule.group + 100,
+            max_replicas=min(
+                goal[name] + room.places(name, workload, state),
+                goal[name] + replicas if rule.max_replicas is None else rule.max_replicas,
+            ),
+        )
+        for name, (rule, state) in open_to.items()
+    ]
+    before = sum(goal.values())
+    for name, number in filled(before + replicas, rules, goal).items():
+        if number > goal[name]:
+            goal[name] += room.take(name, workload, open_to[name][1], number - goal[name])
+    return sum(goal.values()) - before

@@ -1,0 +1,96 @@
+"""Makes the rows by which a plan records the resting replicas. Only a deploy, a rebalancing and a `sync` of stuck replicas change them."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from failover.model.plan import ApplicationPlan, RunKind
+from failover.model.policy import Application
+from failover.model.resting import RestingReplicas
+from failover.model.steps import ScaleStep, Step
+from failover.planner.fleet_view import FleetView
+from failover.planner.target.division import filled, placement_digest
+from failover.planner.target.resting import Resting, WorkloadReplicas, divided_anew, resting_of, written_total
+
+
+def resting_rows(
+    fleet: FleetView, parts: Sequence[ApplicationPlan], steps: Sequence[Step]
+) -> tuple[RestingReplicas, ...]:
+    """Of every workload that the plan moves or scales, or that is not at rest."""
+    scales = [step for step in steps if isinstance(step, ScaleStep)]
+    scaled, by_name = {step.workload for step in scales}, {part.application: part for part in parts}
+    names = {step.application for step in steps} | {step.owner for step in scales}
+    if fleet.request.run_kind is RunKind.FAILBACK:
+        names |= {part.application for part in parts if part.left_out is None}
+    moves = bool(fleet.sources) and not fleet.request.run_kind.about_applications
+    found: list[RestingReplicas] = []
+    for application in (one for one in fleet.policy.applications if one.name in names):
+        part = by_name.get(application.name)
+        for ref, item in _after(fleet, application, part).items():
+            differs = any(one.added for one in item.clusters.values())
+            if (moves and part is not None) or differs or ref in scaled or ref in fleet.moves.records:
+                found += _rows(fleet, application, item)
+    return tuple(found)
+
+
+def _after(fleet: FleetView, application: Application, part: ApplicationPlan | None) -> Resting:
+    found, kind = resting_of(fleet, application), fleet.request.run_kind
+    if part is None or part.left_out is not None:
+        return found
+    if kind is RunKind.DEPLOY:
+        return _deployed(fleet, fleet.as_written(application), found, part)
+    for row in part.placements:
+        number = row.own if kind is not RunKind.REBALANCE else row.after
+        if number is not None and number != found[row.workload].at(row.cluster).resting:
+            found[row.workload] = found[row.workload].with_resting({row.cluster: number})
+    return found
+
+
+def _deployed(fleet: FleetView, application: Application, resting: Resting, part: ApplicationPlan) -> Resting:
+    """In a quiet fleet the replicas rest where the deploy puts them. During a move they follow from the total and the placement."""
+    quiet = not any(
+        (name, application.name) in fleet.snapshot.away or fleet.kind(name).no_longer_serves
+        for name in application.clusters
+    )
+    found, totals = dict(resting), {}
+    for ref, item in resting.items():
+        after = {row.cluster: row.after for row in part.placements if row.workload == ref}
+        released = item.workload.released
+        if fleet.request.creates_only or released is None or released.replicas is None:
+            started = {name: count for name, count in after.items() if not item.at(name).current}
+            found[ref] = item.with_resting(
+                {name: max(count, item.at(name).resting) for name, count in started.items()}
+            )
+        elif not quiet:
+            unpinned = {name: replace(one, by_person=False) for name, one in item.clusters.items()}
+            found[ref], totals[ref] = replace(item, clusters=unpinned), released.replicas
+            found[ref] = found[ref] if item.total else found[ref].with_resting(after)
+        else:
+            placed = {
+                rule.cluster: after.get(rule.cluster, item.at(rule.cluster).resting)
+                for rule in item.workload.placement
+            }
+            shares = filled(written_total(fleet, item.workload) or 0, item.workload.placement, placed)
+            found[ref] = replace(
+                item.with_resting(dict.fromkeys(item.clusters, 0) | shares), derived=shares != placed
+            )
+    return divided_anew(fleet, application, found, totals) if totals else found
+
+
+def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) -> Iterator[RestingReplicas]:
+    ref, placement = item.workload.ref, placement_digest(item.workload)
+    placed, records = {rule.cluster for rule in item.workload.placement}, fleet.moves.records.get(ref, {})
+    for name, one in sorted(item.clusters.items()):
+        state, known = fleet.read_state(name, ref), records.get(name)
+        stands = state is None or (one.found is None and state.autoscaler is not None)
+        keeps_one = ref in fleet.residents and state is not None and state.wanted > 0
+        yield RestingReplicas(
+            application=application.name,
+            workload=ref,
+            cluster=name,
+            replicas=max(one.resting, int(keeps_one)),
+            placement=placement if name in placed else "outside",
+            found=one.found if known is not None or state is not None else one.resting,
+            waived=one.waived,
+            derived=item.derived,
+            autoscaled=known.resting.autoscaled if stands and known else bool(state and state.autoscaler),
+        )

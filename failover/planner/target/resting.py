@@ -1,0 +1,213 @@
+"""Works out the resting replicas of an application: what ran before the first move, unless a person, a deploy or an edit says otherwise."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.resting import UNDIVIDED
+from failover.planner.fleet_view import FleetView
+from failover.planner.losses import is_single_writer
+from failover.planner.objects.residents import companions, is_resident
+from failover.planner.target.cluster_replicas import ClusterReplicas, is_ours, replicas_by_cluster
+from failover.planner.target.division import divided, filled, placement_digest
+from failover.planner.together.groups import Group, groups_of, runs_in_each
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkloadReplicas:
+    """The resting and the current replicas of a workload, by cluster. `derived`: see `RestingReplicas`."""
+
+    workload: Workload
+    clusters: Mapping[ClusterName, ClusterReplicas]
+    derived: bool = False
+
+    @property
+    def total(self) -> int:
+        return sum(one.resting for one in self.clusters.values())
+
+    @property
+    def resting(self) -> dict[ClusterName, int]:
+        return {name: one.resting for name, one in self.clusters.items()}
+
+    def at(self, cluster: ClusterName) -> ClusterReplicas:
+        return self.clusters.get(cluster, _NONE)
+
+    def with_resting(self, resting: Mapping[ClusterName, int]) -> "WorkloadReplicas":
+        """With other resting replicas in these clusters."""
+        changed = {name: replace(self.at(name), resting=number) for name, number in resting.items()}
+        return replace(self, clusters={**self.clusters, **changed})
+
+
+_NONE = ClusterReplicas(resting=0, current=0)
+Resting = dict[WorkloadRef, WorkloadReplicas]
+
+
+def resting_of(fleet: FleetView, application: Application) -> Resting:
+    """Of each workload. Time windows make no difference."""
+    application = fleet.as_written(application)
+    found = {one.ref: _recorded(fleet, application, one) for one in application.workloads}
+    for item in found.values() if fleet.residents else ():
+        found[item.workload.ref] = _without_standbys(fleet, application, item, found)
+    totals = {ref: total for ref, item in found.items() if (total := _edited_total(fleet, item)) is not None}
+    return divided_anew(fleet, application, found, totals) if totals else found
+
+
+def _recorded(fleet: FleetView, application: Application, workload: Workload) -> WorkloadReplicas:
+    rows = replicas_by_cluster(fleet.moves, application.name, workload, fleet.inventories, fleet.snapshot.now)
+    records = fleet.moves.records.get(workload.ref, {})
+    found = WorkloadReplicas(
+        workload=workload, clusters=rows, derived=any(one.resting.derived for one in records.values())
+    )
+    return _with_unread_sources(fleet, application, _with_wiped(fleet, application, found))
+
+
+def written_total(fleet: FleetView, workload: Workload) -> int | None:
+    """The total in the manifests; None where an autoscaler decides, or where the number holds for each cluster."""
+    replicas = workload.released.replicas if workload.released is not None else None
+    return None if runs_in_each(fleet, workload) else replicas
+
+
+def _with_wiped(fleet: FleetView, application: Application, item: WorkloadReplicas) -> WorkloadReplicas:
+    """A cluster that has lost the workload, as with its namespace, rests at its share of what the manifests' total lacks."""
+    workload = item.workload
+    written = written_total(fleet, workload)
+    if not written or written <= item.total or application.name in fleet.unproven:
+        return item
+    if any(rule.cluster not in item.clusters for rule in workload.placement):
+        return item
+    states = (
+        (name, fleet.read_state(name, workload.ref)) for name, one in item.clusters.items() if not one.resting
+    )
+    wiped = {name for name, state in states if state and (not state.exists or is_ours(state.managers))}
+    shares = divided(written, workload, {}, {}) if wiped else {}
+    rules = [
+        replace(rule, max_replicas=shares[rule.cluster])
+        for rule in workload.placement
+        if rule.cluster in wiped
+    ]
+    return item.with_resting(filled(written, rules, item.resting))
+
+
+def _with_unread_sources(
+    fleet: FleetView, application: Application, item: WorkloadReplicas
+) -> WorkloadReplicas:
+    """Sources that were never read ran what the demand lacks elsewhere."""
+    workload = item.workload
+    unread = [
+        rule
+        for rule in workload.placement
+        if rule.cluster in fleet.sources and rule.cluster not in item.clusters
+    ]
+    demand = fleet.demands.get((application.name, workload.ref))
+    if not unread or demand is None:
+        return item
+    return item.with_resting(filled(demand.replicas, unread, item.resting))
+
+
+def _without_standbys(
+    fleet: FleetView, application: Application, item: WorkloadReplicas, others: Resting
+) -> WorkloadReplicas:
+    """The replica that a webhook's server keeps in a standby cluster is not part of the total."""
+    beside = (
+        [others[one.ref] for one in companions(application, item.workload)]
+        if is_resident(item.workload)
+        else []
+    )
+    rows = {
+        name: replace(
+            one,
+            resting=0
+            if one.resting == 1 and not any(other.at(name).resting for other in beside)
+            else one.resting,
+            current=0 if (name, item.workload.ref) in fleet.standby else one.current,
+        )
+        for name, one in item.clusters.items()
+        if beside
+    }
+    return replace(item, clusters=rows) if rows else item
+
+
+def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
+    """The total to divide anew; None while the record holds. A cluster outside the placement that rests at 0 does not count."""
+    records = fleet.moves.records.get(item.workload.ref)
+    if not records:
+        return None
+    placed = {rule.cluster for rule in item.workload.placement}
+    digests = {one.resting.placement for name, one in records.items() if name in placed}
+    if UNDIVIDED in digests and (written := written_total(fleet, item.workload)) is not None:
+        return written
+    departed = any(one.resting.replicas for name, one in records.items() if name not in placed)
+    if departed or digests - {"", UNDIVIDED, placement_digest(item.workload)}:
+        return sum(
+            records[name].resting.replicas if one.by_person else one.resting
+            for name, one in item.clusters.items()
+        )
+    return None
+
+
+def divided_anew(
+    fleet: FleetView, application: Application, resting: Resting, totals: Mapping[WorkloadRef, int]
+) -> Resting:
+    """Divides these totals by the placement. Every cluster that gets a workload of a group gets all of it.
+
+    A single writer stays where it rests, and with it the group that it binds. So does a number that a person has set.
+    """
+    found = dict(resting)
+    groups = groups_of(
+        fleet, application, [ref for ref, item in resting.items() if totals.get(ref, item.total)]
+    )
+    grouped = {ref for group in groups for ref in group.least}
+    for ref, total in totals.items():
+        if ref not in grouped:
+            found[ref] = _divided(fleet, resting[ref], total, {})
+    for group in groups:
+        if not totals.keys().isdisjoint(group.least):
+            found |= _divided_together(fleet, group, resting, totals)
+    return found
+
+
+def _divided_together(
+    fleet: FleetView, group: Group, resting: Resting, totals: Mapping[WorkloadRef, int]
+) -> Resting:
+    items = {ref: resting[ref] for ref in group.least}
+    homes = {name for one in group.writers for name, count in items[one.ref].resting.items() if count}
+    serving = homes or set(group.preferred(group.clusters))
+    sized = [ref for ref in items if ref in totals and ref not in group.each]
+    for ref in sized if not homes and group.application.together else ():
+        serving |= {
+            name for name, count in _divided(fleet, items[ref], totals[ref], {}).resting.items() if count
+        }
+    found: Resting = {}
+    for ref, item in items.items():
+        least = dict.fromkeys(serving, group.least[ref])
+        if ref in sized:
+            found[ref] = _divided(fleet, item, totals[ref], least, homes)
+        elif group.least[ref]:
+            kept = {
+                name: max(item.at(name).resting if ref not in group.each else 0, count)
+                for name, count in least.items()
+            }
+            found[ref] = replace(item.with_resting(dict.fromkeys(item.clusters, 0) | kept), derived=True)
+    return found
+
+
+def _divided(
+    fleet: FleetView,
+    item: WorkloadReplicas,
+    total: int,
+    least: Mapping[ClusterName, int],
+    only: Collection[ClusterName] = (),
+) -> WorkloadReplicas:
+    workload = item.workload
+    if is_single_writer(fleet, workload):
+        places = [name for name, one in item.clusters.items() if one.resting]
+        places = places or [name for name, one in item.clusters.items() if one.current]
+        return item.with_resting({places[0]: total}) if len(places) == 1 else item
+    if only:
+        workload = replace(
+            workload, placement=tuple(rule for rule in workload.placement if rule.cluster in only)
+        )
+    shares = dict.fromkeys(item.clusters, 0) | divided(total, workload, item.resting, least)
+    pinned = {name: one.resting for name, one in item.clusters.items() if one.by_person}
+    return replace(item.with_resting(shares | pinned), derived=True)

@@ -1,0 +1,68 @@
+"""The free room of the fleet, as the targets of several applications share it."""
+
+from collections import Counter
+from functools import cached_property
+
+from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.policy import Workload
+from failover.model.resources import Resources, places_on, total
+from failover.planner.fleet_view import FleetView
+from failover.planner.losses import Targets, asked_by
+from failover.planner.placement.free_capacity import FreeCapacity
+from failover.planner.placement.free_room import free_room
+from failover.planner.targets import target_refusals
+
+
+class Room:
+    """Counts nothing until a cluster is to grow: a fleet at rest needs no room."""
+
+    def __init__(self, fleet: FleetView) -> None:
+        self._fleet = fleet
+        self._taken: list[tuple[int, ClusterName, int]] = []
+        """The savepoint before each addition, its cluster, and its replicas on new nodes."""
+
+    @cached_property
+    def _free(self) -> FreeCapacity:
+        return free_room(self._fleet, ())
+
+    @cached_property
+    def refusals(self) -> Targets:
+        """Why each cluster takes no replicas."""
+        return target_refusals(self._fleet)
+
+    def places(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
+        """How many more replicas fit there."""
+        return self._free.places(cluster, asked_by(workload, state), state.scheduling)
+
+    def take(self, cluster: ClusterName, workload: Workload, state: WorkloadState, replicas: int) -> int:
+        """Takes the room of as many of these replicas as fit, and returns their number."""
+        fits, before = min(replicas, self.places(cluster, workload, state)), self._free.savepoint()
+        new = self._free.take(cluster, asked_by(workload, state), fits, state.scheduling)
+        self._taken.append((before, cluster, new))
+        return fits
+
+    def savepoint(self) -> int:
+        return len(self._taken)
+
+    def rollback(self, savepoint: int) -> None:
+        """Returns all room that was taken since."""
+        if savepoint < len(self._taken):
+            self._free.rollback(self._taken[savepoint][0])
+            del self._taken[savepoint:]
+
+    def on_new_nodes(self, savepoint: int) -> Counter[ClusterName]:
+        """The replicas since the savepoint that need nodes which do not exist yet."""
+        found: Counter[ClusterName] = Counter()
+        for _, cluster, number in self._taken[savepoint:]:
+            found[cluster] += number
+        return +found
+
+    def held_by_substitutes(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
+        """How many replicas would fit into the room that substitutes of other workloads hold there."""
+        held: list[Resources] = []
+        for ref, records in self._fleet.moves.records.items():
+            other, record = self._fleet.state(cluster, ref), records.get(cluster)
+            if ref != workload.ref and other is not None and record is not None:
+                held += [other.requests] * max(0, other.wanted - record.resting.replicas)
+        return places_on(total(held), asked_by(workload, state)) if held else 0

@@ -1,0 +1,220 @@
+"""Computes the target of an application: the replicas that each workload should have in each cluster that serves it.
+
+Each cluster has its resting replicas, as far as its room and health allow. Substitutes make up for the rest of the total. They stay
+where they run, and the clusters with the most replicas for their clients give them back first.
+"""
+
+import heapq
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from math import ceil
+
+from failover.model.ids import ClusterName
+from failover.model.plan import RunKind
+from failover.model.policy import Application, Workload, WorkloadRef
+from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
+from failover.planner.intended.names import is_known
+from failover.planner.losses import candidates, is_single_writer
+from failover.planner.records.clients import client_weights, fully_published
+from failover.planner.stuck import replicas_in, stuck_in
+from failover.planner.target.resting import WorkloadReplicas, resting_of
+from failover.planner.target.room import Room
+from failover.planner.together.groups import group_by_workload, runs_in_each
+
+
+@dataclass(slots=True, kw_only=True)
+class Target:
+    """The target of one workload. `goal`: the replicas in each cluster that is not `absent`."""
+
+    replicas: WorkloadReplicas
+    absent: frozenset[ClusterName]
+    """Clusters that serve no client of it: they were left, have stopped serving, or have left the placement."""
+    goal: dict[ClusterName, int]
+    single: bool
+    counted: bool
+    """Whether its replicas can be compared with the total: all that serve are known, and no loss is unanswered."""
+    stuck: Mapping[ClusterName, int] = field(default_factory=dict)
+    no_room: dict[ClusterName, int] = field(default_factory=dict)
+    """Resting replicas that do not fit into their cluster."""
+    unplaced: int = 0
+
+    @property
+    def workload(self) -> Workload:
+        return self.replicas.workload
+
+    @property
+    def ref(self) -> WorkloadRef:
+        return self.replicas.workload.ref
+
+    @property
+    def others_away(self) -> bool:
+        """Whether a cluster in which it rests does not serve."""
+        return any(self.replicas.at(name).resting for name in self.absent)
+
+    @property
+    def needed(self) -> int:
+        """The total, less the substitutes that people have replaced by numbers of their own."""
+        rows = self.replicas.clusters
+        away = sum(one.resting for name, one in rows.items() if name in self.absent)
+        return self.replicas.total - min(away, sum(one.waived for one in rows.values()))
+
+    @property
+    def at_rest(self) -> bool:
+        """Whether every cluster runs its resting replicas, and all of them can start."""
+        rows = self.replicas.clusters.values()
+        return not (self.stuck or self.others_away or any(one.added or one.limits for one in rows))
+
+    def change(self, cluster: ClusterName) -> int:
+        """The replicas to add there; below 0 for those to remove."""
+        return self.goal[cluster] - self.replicas.at(cluster).current if cluster in self.goal else 0
+
+    def copy(self) -> "Target":
+        return replace(self, goal=dict(self.goal), no_room=dict(self.no_room))
+
+
+Targets = dict[WorkloadRef, Target]
+
+
+def homes_of(fleet: FleetView) -> frozenset[ClusterName]:
+    """The clusters whose move the plan closes."""
+    return fleet.sources if fleet.request.run_kind is RunKind.FAILBACK else frozenset()
+
+
+def may_change(fleet: FleetView, cluster: ClusterName) -> bool:
+    """A failback reads each workload again before it changes it, so an old inventory does not hold it up."""
+    return fleet.control_is_up(cluster) and (bool(homes_of(fleet)) or fleet.fresh(cluster))
+
+
+def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[ClusterName]) -> Targets:
+    """Targets that change nothing yet. `homes`: clusters that count as returned."""
+    found = {}
+    left = {name for name in application.clusters if (name, application.name) in fleet.snapshot.away} - homes
+    used_again = fully_published(fleet, application) & left if left else frozenset()
+    lost = {name for name in application.clusters if fleet.kind(name).no_longer_serves} - homes
+    unknown = {name for name in application.clusters if not is_known(fleet, application, name)}
+    for ref, item in resting_of(fleet, application).items():
+        placed = {rule.cluster for rule in item.workload.placement}
+        gone = {name for name in left if name not in used_again or not item.at(name).current}
+        absent = frozenset((gone | lost) & placed | (item.clusters.keys() - placed))
+        stuck = (
+            stuck_in(fleet, application, item.workload)
+            if fleet.has_run(application.name, item.workload)
+            else {}
+        )
+        found[ref] = Target(
+            replicas=item,
+            absent=absent,
+            goal={name: item.at(name).current for name in sorted(placed - absent)},
+            single=is_single_writer(fleet, item.workload),
+            counted=placed.isdisjoint(lost - left) and unknown.isdisjoint(placed - absent),
+            stuck={name: replicas_in(rows) for name, rows in stuck.items() if name not in absent},
+        )
+    return found
+
+
+def return_to_rest(fleet: FleetView, application: Application, targets: Targets, room: Room) -> None:
+    """Gives each cluster its resting replicas, as far as they fit. A cluster gets all workloads that stay together, or none."""
+    homes, groups = homes_of(fleet), group_by_workload(fleet, application)
+    short = {name for one in targets.values() for name in one.goal if one.replicas.at(name).added < 0}
+    for cluster in sorted(short, key=lambda name: (name not in homes, name)):
+        savepoint, grown = room.savepoint(), []
+        for target in targets.values():
+            state, lacking = fleet.state(cluster, target.ref), -target.replicas.at(cluster).added
+            if state is None or lacking <= 0 or cluster not in target.goal:
+                continue
+            if cluster in homes or _may_grow(fleet, application, target, cluster, room):
+                fits = room.take(cluster, target.workload, state, lacking)
+                target.goal[cluster] += fits
+                target.no_room |= {cluster: lacking - fits} if fits < lacking else {}
+                grown.append((target, fits))
+        if application.together and any(one.ref in groups and not one.goal[cluster] for one, _ in grown):
+            room.rollback(savepoint)
+            for target, fits in grown:
+                target.goal[cluster] -= fits
+                target.no_room[cluster] = target.no_room.get(cluster, 0) + fits
+
+
+def _may_grow(
+    fleet: FleetView, application: Application, target: Target, cluster: ClusterName, room: Room
+) -> bool:
+    """Only a failback moves a single writer, and only a deploy spreads a version that is unproven."""
+    if (
+        target.single
+        or application.name in fleet.unproven
+        or cluster in target.stuck
+        or not (target.counted or homes_of(fleet))
+    ):
+        return False
+    return cluster in candidates(fleet, application, target.workload, room.refusals, {})
+
+
+def give_back(
+    fleet: FleetView,
+    application: Application,
+    target: Target,
+    idle: Collection[ClusterName],
+    making_room: Collection[ClusterName] = (),
+) -> None:
+    """Removes the substitutes that the total does not need. `idle`: clusters that no client reaches, although they should.
+
+    `making_room`: clusters in which another workload waits for room. There it gives back down to its floor, and waits in turn.
+    """
+    rows, goal = target.replicas, target.goal
+    ours = [name for name in goal if goal[name] > rows.at(name).resting and may_change(fleet, name)]
+    if target.single or not ours:
+        return
+    if runs_in_each(fleet, target.workload):
+        goal |= {} if target.others_away else {name: rows.at(name).resting for name in ours}
+        return
+    useless = {
+        name: goal[name] if name in idle else min(goal[name], target.stuck.get(name, 0)) for name in goal
+    }
+    serving = sum(goal.values()) - sum(useless.values())
+    excess = serving - rows.total
+    # Resting replicas that cannot start keep their substitutes.
+    for name in ours if excess >= 0 or not (target.others_away or target.no_room) else ():
+        goal[name] -= min(useless[name], goal[name] - rows.at(name).resting)
+    ours = [name for name in ours if name not in idle]
+    weights = client_weights(fleet, application, target.workload)
+    excess = _empty_opened(target, ours, excess)
+    _remove(target, ours, excess, weights)
+    if making_room:
+        floor = (
+            0
+            if "capacity-floor" in fleet.request.overrides
+            else max(Fraction(application.floor, 100), LEAST_READY)
+        )
+        spare = min(serving, rows.total) - max(1, ceil(floor * rows.total))
+        _remove(
+            target,
+            [name for name in ours if name in making_room],
+            min(spare, sum(target.no_room.values())),
+            weights,
+        )
+
+
+def _empty_opened(target: Target, clusters: Collection[ClusterName], excess: int) -> int:
+    """Empties clusters in which the workload does not rest, as far as the excess covers each. Returns the rest of it."""
+    groups = {rule.cluster: rule.group for rule in target.workload.placement}
+    for name in sorted(clusters, key=lambda name: (-groups[name], name)):
+        if not target.replicas.at(name).resting and target.goal[name] <= excess:
+            excess, target.goal[name] = excess - target.goal[name], 0
+    return excess
+
+
+def _remove(
+    target: Target, clusters: Collection[ClusterName], replicas: int, weights: Mapping[ClusterName, float]
+) -> None:
+    goal = target.goal
+
+    def turn(name: ClusterName) -> tuple[float, ClusterName]:
+        return -goal[name] / weights[name] if weights.get(name) else float("-inf"), name
+
+    turns = sorted(map(turn, clusters))
+    while turns and replicas > 0:
+        name = heapq.heappop(turns)[1]
+        if goal[name] > target.replicas.at(name).resting:
+            goal[name], replicas = goal[name] - 1, replicas - 1
+            heapq.heappush(turns, turn(name))

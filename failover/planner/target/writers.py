@@ -1,0 +1,74 @@
+"""The target of a single writer in a failback: it stops wherever it may run, and then starts where it rests (I10)."""
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application
+from failover.model.reasons import Refusal
+from failover.planner.fleet_view import FleetView
+from failover.planner.target.target import Target, Targets, homes_of
+
+
+def writer_homes(fleet: FleetView, target: Target) -> list[ClusterName]:
+    """The returning clusters that get it."""
+    return [
+        name for name in sorted(homes_of(fleet)) if target.goal.get(name) and target.replicas.at(name).resting
+    ]
+
+
+def runs_elsewhere(fleet: FleetView, target: Target) -> tuple[list[ClusterName], list[ClusterName]]:
+    """(Clusters in which it has to stop first, clusters in which it may run and that cannot be asked).
+
+    A cluster in which a run has started it, and which the policy no longer names, counts as still running it.
+    """
+    homes = writer_homes(fleet, target)
+    named = {rule.cluster for rule in target.workload.placement}
+    records = fleet.moves.records.get(target.ref, {})
+    ours = {name for name, one in records.items() if one.set_to > one.resting.replicas}
+    stopping, unreachable = list[ClusterName](), list[ClusterName]()
+    for cluster in sorted((named | ours).difference(homes)) if homes else ():
+        state = fleet.state(cluster, target.ref)
+        if cluster not in named or not fleet.was_inspected(cluster, target.ref):
+            unreachable.append(cluster)
+        elif state is not None and state.may_run:
+            (stopping if fleet.control_is_up(cluster) and fleet.fresh(cluster) else unreachable).append(
+                cluster
+            )
+    return stopping, unreachable
+
+
+def bring_writers_home(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
+    """Stops each returning writer elsewhere. Refuses where two copies could write."""
+    sentences = {}
+    for target in (one for one in targets.values() if one.single):
+        stopping, unreachable = runs_elsewhere(fleet, target)
+        target.goal |= dict.fromkeys(stopping, 0)
+        if (stopping or unreachable) and (sentence := _why_not(fleet, target, stopping, unreachable)):
+            sentences[target.ref] = sentence
+    if not sentences:
+        return None
+    refusal = Refusal(
+        code="single-writer",
+        sentence=next(iter(sentences.values())),
+        evidence=tuple(f"workload={ref}" for ref in sentences),
+        application=application.name,
+        overridable=True,
+    )
+    return None if fleet.overridden(refusal) else refusal
+
+
+def _why_not(
+    fleet: FleetView, target: Target, stopping: list[ClusterName], unreachable: list[ClusterName]
+) -> str:
+    homes = writer_homes(fleet, target)
+    if unreachable and any(target.change(name) > 0 for name in homes):
+        return (
+            f"{target.ref} has a single writer, which may still run in {', '.join(unreachable)}; that is unreachable. "
+            "Make sure that the writer is stopped, then use --override single-writer"
+        )
+    if stopping and any(target.replicas.at(name).current for name in homes):
+        return (
+            f"{target.ref} has a single writer but runs in both {homes[0]} and {stopping[0]}; stop it in {homes[0]} and "
+            "bring its data there to return it, or leave the application out of the failback"
+        )
+    if stopping and not fleet.request.by_person:
+        return f"{target.ref} has a single writer, which automation never moves; use `failover failback`"
+    return ""
