@@ -11,6 +11,8 @@ from failover.model.policy import WorkloadRef
 Place = tuple[ClusterName, WorkloadRef]
 UNDIVIDED = "undivided"
 """In place of a placement's digest: the resting replicas follow from the total in the manifests."""
+OUTSIDE = "outside"
+"""In place of a placement's digest: the cluster has left the placement."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,6 +58,13 @@ class RestingRecord:
     """Of our last change. An older reading does not show it."""
     since: datetime | None = None
     """Of our first change."""
+
+    @property
+    def standing(self) -> int:
+        """The replicas that our changes have left there. For an autoscaler they are its minimum."""
+        if self.resting.autoscaled and self.set_to and self.resting.replicas:
+            return max(self.resting.replicas, self.limits.minimum_set if self.limits is not None else 0)
+        return max(self.set_to, self.limits.minimum_set if self.limits is not None and self.set_to else 0)
 
     @property
     def at_rest(self) -> bool:

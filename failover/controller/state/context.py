@@ -322,17 +322,18 @@ class Context:
 
     def snapshot(self, judgement: Judgement | None = None) -> Snapshot:
         """Everything that the planner needs, frozen."""
-        history = self.history
+        history, now = self.history, self.now()
+        moves = history.moves_as_read(self.observed.inventories, now)
         return Snapshot(
-            now=self.now(),
+            now=now,
             policy_generation=self.policy.generation,
             judgement=judgement or self.judgement,
             inventories=tuple(self.observed.inventories[name] for name in sorted(self.observed.inventories)),
             zones=tuple(self.observed.zones[name] for name in sorted(self.observed.zones)),
-            demands=self.demand.demands(self.policy, self.observed.inventories, history.moves, self.now()),
+            demands=self.demand.demands(self.policy, self.observed.inventories, moves, now),
             cordons=self.operator_state.cordons,
             displacements=history.displacements,
-            resting=history.moves.records,
+            resting=moves.records,
             suspected=frozenset(history.preparations),
             written=history.written,
             other_versions=self._other_versions(),

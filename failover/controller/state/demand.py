@@ -9,8 +9,9 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, Demand
 from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
+from failover.model.resting import OUTSIDE
 from failover.model.time import Now
-from failover.planner.target.cluster_replicas import OpenMoves, cluster_replicas, replicas_by_cluster
+from failover.planner.target.cluster_replicas import OpenMoves, replicas_by_cluster
 
 DEMAND_WINDOW = timedelta(hours=24)
 DEMAND_BUCKET = timedelta(minutes=30)
@@ -27,15 +28,12 @@ class ReadyTotals:
 
     def __init__(self, policy: Policy, moves: OpenMoves) -> None:
         self._policy, self._moves = policy, moves
-        self._moved = {name for _, name in moves.away}
-        self._workloads: dict[Key, Workload] = {}
         self._placed: defaultdict[ClusterName, list[Key]] = defaultdict(list)
         self.totals: dict[Key, int] = {}
         self._seen: dict[ClusterName, tuple[ClusterInventory, list[int]]] = {}
         for application in policy.applications:
             for workload in application.workloads:
-                self.totals[application.name, workload.ref] = 0
-                self._workloads[application.name, workload.ref] = workload
+                self.totals[application.name, workload.ref] = -_spare(moves, application.name, workload.ref)
                 for rule in workload.placement:
                     if (rule.cluster, application.name) not in moves.away:
                         self._placed[rule.cluster].append((application.name, workload.ref))
@@ -45,7 +43,7 @@ class ReadyTotals:
         same = moves is self._moves or moves == self._moves
         return policy is self._policy and same and self._seen.keys() <= set(inventories)
 
-    def count(self, inventories: Mapping[ClusterName, ClusterInventory], at: Now) -> None:
+    def count(self, inventories: Mapping[ClusterName, ClusterInventory]) -> None:
         """Bring the totals up to date."""
         for cluster, keys in self._placed.items():
             inventory = inventories.get(cluster)
@@ -53,18 +51,21 @@ class ReadyTotals:
             if inventory is None or (seen is not None and inventory is seen[0]):
                 continue
             counted = [0] * len(keys) if seen is None else seen[1]
-            ready = [self._ready(key, inventory, at) for key in keys]
+            ready = [min(one.ready, one.wanted) if (one := inventory.workload(ref)) else 0 for _, ref in keys]
             for key, now, then in zip(keys, ready, counted, strict=True):
                 self.totals[key] += now - then
             self._seen[cluster] = (inventory, ready)
 
-    def _ready(self, key: Key, seen: ClusterInventory, now: Now) -> int:
-        """Until a move has left a cluster, its substitutes run beside it and do not count."""
-        state = seen.workload(key[1])
-        if state is None or key[0] in self._moved or key[1] not in self._moves.records:
-            return min(state.ready, state.wanted) if state is not None else 0
-        found = cluster_replicas(self._moves, key[0], self._workloads[key], seen.cluster, seen, now)
-        return min(state.ready, state.wanted - max(0, found.added if found is not None else 0))
+
+def _spare(moves: OpenMoves, application: ApplicationName, ref: WorkloadRef) -> int:
+    """The replicas that our changes have added beyond the total. Until a move has left a cluster, its substitutes are among them."""
+    records = moves.records.get(ref, {})
+    serving = sum(
+        one.standing
+        for name, one in records.items()
+        if (name, application) not in moves.away and one.resting.placement != OUTSIDE
+    )
+    return max(0, serving - sum(one.resting.replicas for one in records.values()))
 
 
 class DemandTracker:
@@ -84,7 +85,7 @@ class DemandTracker:
         """Count the replicas that are ready now, at most those that clients need."""
         if self._ready is None or not self._ready.is_about(policy, inventories, moves):
             self._ready = ReadyTotals(policy, moves)
-        self._ready.count(inventories, now)
+        self._ready.count(inventories)
         bucket, oldest = _bucket_of(now.wall), now.wall - DEMAND_WINDOW
         for key, total in self._ready.totals.items():
             peaks = self._peaks.setdefault(key, {})

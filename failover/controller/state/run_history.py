@@ -1,7 +1,7 @@
 """What follows from all runs together: open moves, resting replicas, record sets that they wrote."""
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 from operator import is_
@@ -19,13 +19,15 @@ from failover.execution.runs.external_changes import ScaleChanges
 from failover.execution.runs.proven_versions import proving_runs
 from failover.execution.runs.resting_records import fold_resting, in_force
 from failover.execution.runs.silent_deploys import Unfinished, fell_silent
-from failover.model.ids import ApplicationName, RegionName, RunId
+from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId
+from failover.model.inventory import ClusterInventory
 from failover.model.journal import Run
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
 from failover.model.resting import RestingRecords
 from failover.model.snapshot import Displacement
-from failover.planner.target.cluster_replicas import OpenMoves
+from failover.model.time import Now
+from failover.planner.target.cluster_replicas import OpenMoves, unexplained
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,7 +73,7 @@ class RunHistory:
     @cached_property
     def moves(self) -> OpenMoves:
         away, open_ = moved_away(self.runs), {run.id for run in self.runs if not run.state.final}
-        return OpenMoves(away=away, records=in_force(self._records(), {name for _, name in away}, open_))
+        return OpenMoves(away=away, records=in_force(self._records, {name for _, name in away}, open_))
 
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:
@@ -81,6 +83,19 @@ class RunHistory:
     def written(self) -> tuple[RecordSet, ...]:
         return written_records(self.runs)
 
+    def moves_as_read(self, inventories: Mapping[ClusterName, ClusterInventory], now: Now) -> OpenMoves:
+        """With the records that were forgotten, and that the inventories show to be needed."""
+        moves, records = self.moves, self._records
+        again = {
+            one.ref: records[one.ref]
+            for application in (self.policy.applications if len(records) > len(moves.records) else ())
+            for one in application.workloads
+            if one.ref in records and one.ref not in moves.records
+            if unexplained(records[one.ref], one, inventories, now)
+        }
+        return replace(moves, records={**moves.records, **again}) if again else moves
+
+    @cached_property
     def _records(self) -> RestingRecords:
         runs = [run for run in self.runs if run.id not in self._folded.runs]
         first, records = self._settled or ((), self._folded.records)

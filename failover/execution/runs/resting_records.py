@@ -14,7 +14,7 @@ from failover.model.changes import ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import Run, StepState
 from failover.model.policy import WorkloadRef
-from failover.model.resting import FormerLimits, RestingRecord, RestingRecords, RestingReplicas
+from failover.model.resting import OUTSIDE, FormerLimits, RestingRecord, RestingRecords, RestingReplicas
 from failover.model.steps import ScaleField, ScaleStep
 
 Records = dict[WorkloadRef, dict[ClusterName, RestingRecord]]
@@ -44,6 +44,7 @@ def in_force(
         if any(
             not one.at_rest or one.resting.application in moved or one.run in open_runs
             for one in some.values()
+            if one.resting.placement != OUTSIDE
         )
     }
 
@@ -60,11 +61,14 @@ def _events(run: Run) -> Iterator[Event]:
 
 
 def _record(found: Records, run: Run) -> None:
-    rows, changed = run.plan.resting, changed_applications(run.plan)
+    """The rows of a workload replace all its records. Older plans name only some of its clusters."""
+    rows, changed, new = run.plan.resting, changed_applications(run.plan), Records()
     for row in resting_in_older_plan(run, found) if rows is None else rows:
         if row.application in changed:
-            some = found.setdefault(row.workload, {})
-            some[row.cluster] = _recorded(some.get(row.cluster), row, run.id)
+            known = found.get(row.workload, {})
+            some = new.setdefault(row.workload, dict(known) if rows is None else {})
+            some[row.cluster] = _recorded(known.get(row.cluster), row, run.id)
+    found |= new
 
 
 def _recorded(known: RestingRecord | None, row: RestingReplicas, run: RunId) -> RestingRecord:

@@ -233,7 +233,7 @@ async def _play_world(
             oracle.finish()
         for planned, undo in lasting:
             _end_fault(world, planned, undo)
-        typed = await follow_status(world)
+        typed = await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
         await wait_for_receivers(world)
         for oracle in oracles:
             oracle.settled(typed)

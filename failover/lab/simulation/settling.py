@@ -1,9 +1,9 @@
 """An operator who knows nothing but `failover status`: types the commands that it offers, until it offers none."""
 
+from collections.abc import Callable
 from itertools import pairwise
 from typing import Any
 
-from failover.lab.simulation.oracles.intended import unsettled
 from failover.lab.simulation.oracles.members import not_the_owners
 from failover.lab.simulation.simulated_operators import TRY_EVERY_S, end_of_run
 from failover.lab.simulation.world import SimulatedWorld
@@ -16,17 +16,18 @@ PATIENCE_S = 300.0
 """How long the operator waits for a command, or repeats a refused one: longer than a hold-down and the time to be stable."""
 
 
-async def follow_status(world: SimulatedWorld) -> list[str]:
-    """Returns the commands that a controller accepted."""
+async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -> list[str]:
+    """Returns the commands that a controller accepted. `is_settled`: whether the operator need not wait for another."""
     typed: list[str] = []
     since = world.mono
     while len(typed) < COMMANDS_MAX and world.mono - since < PATIENCE_S:
         offered, busy = _offered(world)
-        if not offered and not busy and not any(unsettled(world)) and not any(not_the_owners(world)):
+        if not offered and not busy and is_settled() and not any(not_the_owners(world)):
             break
         for command, request in sorted(offered, key=lambda one: typed.count(one[0])):  # untried ones first
             answer = await world.command(**request)
-            if (rule := str(answer.get("error")).partition(":")[0]) in NAMED_BY_REFUSALS:
+            said = f"{answer.get('error')} {answer.get('expected_outcome')}"
+            if rule := next((one for one in NAMED_BY_REFUSALS if one in said), ""):
                 command = f"{command} --override {rule}"
                 answer = await world.command(
                     **request | {"overrides": [*request["overrides"], *NAMED_BY_REFUSALS]}

@@ -326,10 +326,14 @@ class SimStorePort(TwinStore):
     async def append_batch(
         self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]
     ) -> tuple[JournalEntry, ...]:
+        decided = self._sim.mono
         await self._process.wait_while_frozen()
+        late_s = self._sim.mono - decided
         written = await super().append_batch(epoch, entries)
         for entry in written:
-            self._sim.note(trace.Journaled(at=self._sim.mono, holder=self._process.holder, entry=entry))
+            self._sim.note(
+                trace.Journaled(at=self._sim.mono, holder=self._process.holder, entry=entry, late_s=late_s)
+            )
         return written
 
     async def acquire(self, holder: str, **asked: Any) -> Lease:

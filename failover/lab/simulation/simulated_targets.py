@@ -26,6 +26,9 @@ from .fleet import WEB
 from .manifest_folder import NAMESPACE, PLURALS, SERVER
 from .steered_name import SteeredName
 
+RESTORED = "restored"
+"""In place of a field manager: a deleted workload came back as it was."""
+
 
 class Recorder(Protocol):
     """The part of the `TrueState` that a zone needs to record its changes."""
@@ -63,6 +66,8 @@ class SimCluster(ClusterWorld):
             lambda: deque(maxlen=16)
         )
         """By workload, oldest first: (time of the change, replicas wanted before it, replicas ready before it)."""
+        self.scaled_by: list[tuple[float, WorkloadRef, int, str]] = []
+        """Every change of replicas: its time, the workload, the new number, and the field manager."""
         self.stale_read_at = float("-inf")
         """When its API server last answered a read from a stale cache. Its reader cannot know the current state."""
         self.removed: set[ObjectRef] = set()
@@ -90,6 +95,7 @@ class SimCluster(ClusterWorld):
     def set_replicas(self, ref: WorkloadRef, replicas: int, manager: str) -> None:
         self.remember(ref)
         super().set_replicas(ref, replicas, manager)
+        self.scaled_by.append((self.clock.now().mono, ref, replicas, manager))
 
     def set_nodes(self, nodes: int, *, noticed_s: float = 0.0) -> None:
         for ref in self.workloads:

@@ -42,7 +42,7 @@ class ObservationReceived(Struct, frozen=True):
 class Journaled(Event):
     """The store acknowledged a journal entry.
 
-    `late_s`: for an entry that was found only after a crash, seconds since it was written.
+    `late_s`: seconds since it was decided, for an entry that was found only after a crash or written by a frozen process.
     """
 
     entry: JournalEntry

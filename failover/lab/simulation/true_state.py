@@ -169,6 +169,15 @@ class TrueState:
             return False
         return cluster != STANDBY or ref not in self.parts
 
+    def first_replicas(self, cluster: str, ref: WorkloadRef) -> int:
+        """The replicas of a workload in a cluster before anything breaks."""
+        if ref == BOOKS:
+            return int(cluster == WRITER_CLUSTERS[0])
+        return (REPLICAS if ref in (WEB, API) else 1) * self._begins_in(cluster, ref)
+
+    def is_autoscaled(self, ref: WorkloadRef) -> bool:
+        return any(one.workloads[ref].autoscaler for one in self.clusters.values() if ref in one.workloads)
+
     def demand(self, ref: WorkloadRef) -> int:
         """The replicas of a main workload that clients need: those it began with, except where a person deleted it."""
         return REPLICAS * sum(

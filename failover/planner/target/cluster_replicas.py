@@ -6,7 +6,15 @@ from dataclasses import dataclass, field, replace
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
 from failover.model.policy import Application, Workload
-from failover.model.resting import FormerLimits, Place, RestingRecord, RestingRecords, SpareReplicas, Spares
+from failover.model.resting import (
+    OUTSIDE,
+    FormerLimits,
+    Place,
+    RestingRecord,
+    RestingRecords,
+    SpareReplicas,
+    Spares,
+)
 from failover.model.time import Now
 
 OUR_MANAGER = "failover-e"
@@ -54,13 +62,13 @@ def cluster_replicas(
         return None if number is None else ClusterReplicas(resting=number, current=number, found=number)
     kept = ClusterReplicas(
         resting=record.resting.replicas,
-        current=max(record.set_to, record.limits.minimum_set if record.limits and record.set_to else 0),
+        current=record.standing,
         waived=record.resting.waived,
         limits=record.limits,
     )
     if seen is None or state is None:
         return kept
-    outdated = record.changed_at is not None and now.wall_of(seen.taken_mono) <= record.changed_at
+    outdated = _is_outdated(seen, record, now)
     away = (cluster, application) in moves.away
     if state.autoscaler is not None:
         kept = kept if outdated else _with_minimum(kept, record, state.autoscaler)
@@ -71,7 +79,7 @@ def cluster_replicas(
     kept = replace(kept, current=state.wanted, found=state.wanted, limits=None)
     # Stopping the duplicates of a cluster that was left sets no number to return to, and manifests bring a deleted workload back.
     stopped = not state.wanted and (away or (not state.exists and workload.released is not None))
-    if stopped or is_ours(state.managers):
+    if stopped or (is_ours(state.managers) and (record.set_to or record.changed_at)):
         return kept
     waived = max(0, record.set_to - kept.resting) if state.exists and not away else 0
     return replace(kept, resting=state.wanted, waived=kept.waived + waived, by_person=True)
@@ -126,6 +134,37 @@ def replicas_by_cluster(
         for name in names
     )
     return {name: one for name, one in found if one is not None}
+
+
+def unexplained(
+    records: Mapping[ClusterName, RestingRecord],
+    workload: Workload,
+    inventories: Mapping[ClusterName, ClusterInventory],
+    now: Now,
+) -> bool:
+    """Whether a workload runs a number of ours that its last record does not know. Then that record holds again.
+
+    The journal has lost a run, or a cluster has come back into the placement with the replicas that it had.
+    """
+    for rule in workload.placement:
+        seen, record = inventories.get(rule.cluster), records.get(rule.cluster)
+        state = seen.workload(workload.ref) if seen is not None else None
+        if seen is None or state is None or state.autoscaler is not None:
+            continue
+        if record is None:
+            if workload.released is not None and state.wanted and is_ours(state.managers):
+                return True
+        elif record.resting.placement == OUTSIDE:
+            return state.wanted == record.set_to != 0
+        elif (
+            state.wanted != record.set_to and is_ours(state.managers) and not _is_outdated(seen, record, now)
+        ):
+            return True
+    return False
+
+
+def _is_outdated(seen: ClusterInventory, record: RestingRecord, now: Now) -> bool:
+    return record.changed_at is not None and now.wall_of(seen.taken_mono) <= record.changed_at
 
 
 def spare_replicas(

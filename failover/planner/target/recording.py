@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application
-from failover.model.resting import RestingReplicas
+from failover.model.resting import OUTSIDE, RestingReplicas
 from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.division import filled, placement_digest
@@ -88,8 +88,10 @@ def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) ->
             workload=ref,
             cluster=name,
             replicas=max(one.resting, int(keeps_one)),
-            placement=placement if name in placed else "outside",
-            found=one.found if known is not None or state is not None else one.resting,
+            placement=placement if name in placed else OUTSIDE,
+            found=one.found
+            if known is not None or state is not None
+            else one.resting * (name in fleet.sources),
             waived=one.waived,
             derived=item.derived,
             autoscaled=known.resting.autoscaled if stands and known else bool(state and state.autoscaler),

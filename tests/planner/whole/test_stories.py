@@ -260,7 +260,7 @@ def test_a_substitute_stays_whole_or_leaves_the_name() -> None:
     stage.lose(EAST)
     with_parts(stage, Part("web", 9), CART).deploy()
     stage.fail_back(EAST)
-    assert stage.table() == {EAST: (6, 1), NORTH: (3, 1)}
+    assert stage.table() == {EAST: (9, 1)}, "the new total rests by the placement"
 
     stage = shop(rules=EAST_FIRST[:2]).start()
     stage.published["shop"].add(NORTH)
@@ -273,7 +273,7 @@ def test_a_false_alarm_leaves_a_cluster_whole_that_has_got_other_replicas_meanwh
     stage = shop(rules=EAST_FIRST[:2]).start()
     stage.prepare(EAST)
     stage.set(NORTH, 8, 1).end_preparation()
-    assert stage.table()[NORTH] == (2, 1)
+    assert stage.table()[NORTH] == (8, 1)
 
 
 # -- rebalancing and windows ---------------------------------------------------------------------------------------------

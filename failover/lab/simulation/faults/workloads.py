@@ -6,7 +6,7 @@ from collections.abc import Collection
 from failover.lab.simulation import trace
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.fleet import API, WEB
-from failover.lab.simulation.simulated_targets import SimCluster
+from failover.lab.simulation.simulated_targets import RESTORED, SimCluster
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.journal import RunOpened
@@ -118,5 +118,6 @@ def object_deleted(world: SimulatedWorld) -> Undo:
         if kept is not None and ref not in cluster.workloads:
             kept.version += 10
             cluster.workloads[ref] = kept
+            cluster.scaled_by.append((world.mono, ref, kept.wanted, RESTORED))
 
     return undo

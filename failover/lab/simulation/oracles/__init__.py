@@ -18,6 +18,7 @@ from .people import PEOPLE
 from .planned import PLANNED
 from .preparation import PREPARATION
 from .radius import RADIUS
+from .resting import RESTING
 from .results import RESULTS
 from .timetable import TimetableIsKept
 from .together import TOGETHER
@@ -37,6 +38,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     *TOGETHER,
     *RESULTS,
     *INTENDED,
+    *RESTING,
     PagesArrive,
     TimetableIsKept,
 )

@@ -84,6 +84,10 @@ class Oracle:
     def finish(self) -> None:
         """Check the end state, after all faults have ended and the fleet has settled."""
 
+    def unsettled(self) -> list[str]:
+        """How the fleet still differs from the state that `settled` expects."""
+        return []
+
     def settled(self, typed: Sequence[str]) -> None:
         """Check the state after the lasting faults have ended too, and operators have typed these commands of `status`."""
 

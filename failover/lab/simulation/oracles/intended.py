@@ -5,18 +5,17 @@ from collections.abc import Iterator, Sequence
 from failover.kube.fence import DIGEST_ANNOTATION
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import MAIN_WORKLOADS, ZONE
+from failover.lab.simulation.lost_requests import answered_shares, lost_share
 from failover.lab.simulation.manifest_folder import SERVER, SETTINGS, TOKEN
 from failover.lab.simulation.simulated_targets import key_of
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
-from failover.model.policy import Application, WorkloadRef
+from failover.model.policy import Application
 from failover.status.condition import Rank, Severity
+from failover.status.conditions import conditions_of
 
 from .base import Oracle, Runs
-
-OTHERS = ("argocd", "kubectl")
-"""The field managers by which others set replicas."""
 
 
 def published(world: SimulatedWorld, application: Application) -> set[ClusterName]:
@@ -84,29 +83,29 @@ class Truth(Oracle):
 
 
 class Settling(Oracle):
-    """Replicas that others have set are theirs, and so are those of runs that a restored backup lacks: nothing tells them apart."""
-
     invariant, about = (
         "I44",
-        "once all faults have ended, ten commands that `status` offers give the names, versions and replicas of a fresh installation",
+        "once all faults have ended, ten commands that `status` offers give the names and versions of a fresh installation",
     )
+
+    def unsettled(self) -> list[str]:
+        return list(_unsettled(self.world))
 
     def settled(self, typed: Sequence[str]) -> None:
         self.checked += 1
-        after = f"after {', '.join(f'`{one}`' for one in typed) or 'no command'}"
-        for sentence in unsettled(self.world):
-            self.violated(self.world.mono, f"{sentence}, {after}")
+        for sentence in self.unsettled():
+            self.violated(self.world.mono, f"{sentence}, {after_commands(typed)}")
 
 
-def unsettled(world: SimulatedWorld) -> Iterator[str]:
+def after_commands(typed: Sequence[str]) -> str:
+    return f"after {', '.join(f'`{one}`' for one in typed) or 'no command'}"
+
+
+def _unsettled(world: SimulatedWorld) -> Iterator[str]:
     """How the true world differs from a fresh installation of its policy."""
     for application in world.policy.applications:
         ref, listed = MAIN_WORKLOADS[application.name], set(application.dns[0].clusters)
         running = {name for name in world.clusters if world.wanted(name, ref)}
-        if not _set_by_others(world, ref):
-            total = sum(world.wanted(name, ref) for name in world.clusters)
-            if total != world.demand(ref):
-                yield f"{application.name} has {total} replicas, not {world.demand(ref)}"
         whole = {
             name
             for name in running & listed
@@ -122,19 +121,6 @@ def unsettled(world: SimulatedWorld) -> Iterator[str]:
             yield f"the clusters have {len(versions)} versions of {one}"
 
 
-def _set_by_others(world: SimulatedWorld, ref: WorkloadRef) -> bool:
-    managers = {
-        name
-        for cluster in world.clusters.values()
-        if ref in cluster.workloads
-        for name in cluster.workloads[ref].managers
-    }
-    deleted = any(one == ref for _, one in world.deleted)
-    # The version that was deployed last may lack the workload, and then names no total.
-    unwritten = world.folder is not None and SERVER in world.folder.ever_missing and bool(world.ever_edited)
-    return deleted or unwritten or bool(world.lost_runs) or not managers.isdisjoint(OTHERS)
-
-
 def _version(world: SimulatedWorld, cluster: ClusterName, ref: ObjectRef) -> str:
     """The digest of the manifest that was applied last; "" for an object that is missing, not ours, or in no manifest."""
     assert world.folder is not None
@@ -142,4 +128,32 @@ def _version(world: SimulatedWorld, cluster: ClusterName, ref: ObjectRef) -> str
     return str((found["metadata"].get("annotations") or {}).get(DIGEST_ANNOTATION, "")) if found else ""
 
 
-INTENDED = (Truth, Settling)
+class ClientsAreServed(Oracle):
+    """The demand is what runs in the end: people may have lowered it. A share of 1 % is rounding."""
+
+    invariant, about = ("I44", "once the fleet has settled, no client fails, or `status` says why")
+
+    def settled(self, typed: Sequence[str]) -> None:
+        world, process = self.world, self.world.acting
+        if process is None or process.controller is None:
+            return
+        conditions = conditions_of(process.controller.status(), world.clock.now().wall.timestamp())
+        for application, ref in MAIN_WORKLOADS.items():
+            shares = answered_shares(world, application)
+            ready = {name: world.ready(name, ref) for name in world.clusters}
+            demand = min(
+                world.demand(ref), sum(world.wanted(name, ref) for name in shares if name is not None)
+            )
+            lost = lost_share(world, application, shares, ready, demand) if demand else 0.0
+            told = any(
+                one.severity is not Severity.INFO and application in f"{one.subject} {one.sentence}"
+                for one in conditions
+            )
+            self.must(
+                lost < 0.01 or told,
+                world.mono,
+                f"{lost:.0%} of the requests of {application} fail on {ready}, and `status` does not say why, {after_commands(typed)}",
+            )
+
+
+INTENDED = (Truth, Settling, ClientsAreServed)

@@ -171,8 +171,13 @@ class CapacityFloor(Oracle):
                 for name in self._clusters_at(gone)
                 if not self.world.was_failing_within(name, application.name, DECISION_DELAY_S)
             )
+            # A cluster that runs no replica serves nobody, so its address may leave whatever the others carry.
+            emptied = run.plan.run_kind not in (*UNPLANNED, RunKind.DRAIN) and not any(
+                self.world.ready(name, MAIN_WORKLOADS[application.name]) or self.world.is_dead(name)
+                for name in self._clusters_at(gone)
+            )
             self.must(
-                (ready > 0 or not served) and ready * 100 >= floor * demand,
+                (ready > 0 or not served) and (ready * 100 >= floor * demand or emptied),
                 event.at,
                 f"{run.id} moves {application.name} onto {ready} ready of {demand}, floor {floor} %",
             )

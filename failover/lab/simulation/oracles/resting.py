@@ -1,0 +1,169 @@
+"""Oracles of I44 for replicas: in the end each workload has its resting total, and each cluster its resting replicas.
+
+They work these out from what the fleet began with and from the numbers that people set, without the controller's records.
+"""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from itertools import product
+
+from failover.lab.simulation import trace
+from failover.lab.simulation.fleet import API, BOOKS, REPLICAS, WEB
+from failover.lab.simulation.manifest_folder import SERVER
+from failover.lab.simulation.simulated_targets import RESTORED
+from failover.lab.simulation.world import SimulatedWorld
+from failover.model.changes import ScaleChange
+from failover.model.ids import ClusterName
+from failover.model.journal import IntentRecorded
+from failover.model.plan import RunKind
+from failover.model.policy import WorkloadRef
+
+from .base import Oracle, Runs
+from .intended import after_commands
+
+OURS, AUTOSCALER = "failover", "horizontal-pod-autoscaler"
+Division = dict[ClusterName, set[int]]
+"""The numbers at which each cluster may rest. There are several where a person has set a number that we had sent too."""
+
+
+class RestingOracle(Oracle):
+    """Follows the resting replicas of each workload."""
+
+    invariant = "I44"
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.refs = [
+            ref for ref in dict.fromkeys((WEB, API, BOOKS, *world.parts)) if not world.is_autoscaled(ref)
+        ]
+        self.began = {
+            ref: {name: world.first_replicas(name, ref) for name in world.clusters} for ref in self.refs
+        }
+        self.sent: defaultdict[tuple[ClusterName, WorkloadRef], list[tuple[float, int]]] = defaultdict(list)
+        self.deployed_at = float("-inf")
+        self.moved: set[WorkloadRef] = set()
+        """Workloads that a rebalancing or a `sync` of stuck replicas has divided anew."""
+
+    def see(self, event: trace.Event) -> None:
+        if not isinstance(event, trace.Journaled):
+            return
+        entry, run = event.entry.entry, self.runs.by_id.get(event.entry.run)
+        if run is None:
+            return
+        if run.plan.run_kind is RunKind.DEPLOY and not run.automatic:
+            self.deployed_at = event.at
+        if self.runs.decision(event) and run.plan.run_kind in (RunKind.REBALANCE, RunKind.SYNC):
+            rows = (
+                row for part in run.plan.applications for row in part.placements if row.after < row.before
+            )
+            stuck = {
+                part.application
+                for part in run.plan.applications
+                for row in part.placements
+                if row.ready < row.before
+            }
+            parts = self.world.parts if stuck else ()
+            for row in rows if run.plan.run_kind is RunKind.REBALANCE or stuck else ():
+                self.moved |= {row.workload, *parts}
+        if isinstance(entry, IntentRecorded) and isinstance(change := entry.intent.change, ScaleChange):
+            self.sent[change.cluster, change.workload] += [
+                (event.at, change.before),
+                (event.at, change.after),
+            ]
+
+    def by_people(self, ref: WorkloadRef) -> list[tuple[float, ClusterName, int, str]]:
+        found = (
+            (at, name, number, manager)
+            for name, cluster in self.world.clusters.items()
+            for at, one, number, manager in cluster.scaled_by
+            if one == ref and not manager.startswith((OURS, AUTOSCALER))
+        )
+        return sorted(found)
+
+    def division(self, ref: WorkloadRef) -> Division:
+        """A person's number replaces the record, unless it is one of ours or only stops duplicates."""
+        found = {name: {number} for name, number in self.began[ref].items()}
+        for at, name, number, manager in self.by_people(ref):
+            sent = [one for when, one in self.sent[name, ref] if when <= at]
+            unclear = manager == RESTORED or not number or number in sent or ref == BOOKS
+            found[name] = {number, *(found[name] if unclear else ())}
+        return found
+
+    def is_known(self, ref: WorkloadRef, *, divided: bool) -> bool:
+        """Whether the numbers follow. People's numbers mix with a new division in ways that depend on what was read when."""
+        world = self.world
+        if world.lost_runs or (
+            world.folder is not None and ref == WEB and SERVER in world.folder.ever_missing
+        ):
+            return False
+        edited = bool(world.ever_left_out) or any(
+            name == "shop" for name, _ in world.ever_edited if ref != API
+        )
+        deployed = world.folder is not None and ref == WEB
+        by_people = self.by_people(ref)
+        if by_people and (edited or ref in self.moved or (deployed and by_people[0][0] < self.deployed_at)):
+            return False
+        if ref == BOOKS and (by_people or edited):
+            return False
+        uneven = (
+            any(number not in (0, REPLICAS) for number in self.began[ref].values())
+            or world.steered is not None
+        )
+        return not divided or not (ref in self.moved or (edited and uneven))
+
+    def settled(self, typed: Sequence[str]) -> None:
+        self.checked += len(self.compared())
+        for sentence in self.unsettled():
+            self.violated(self.world.mono, f"{sentence}, {after_commands(typed)}")
+
+    def compared(self) -> list[WorkloadRef]:
+        raise NotImplementedError
+
+    def running(self, ref: WorkloadRef) -> dict[str, int]:
+        return {str(name): self.world.wanted(name, ref) for name in self.world.clusters}
+
+
+class RestingTotal(RestingOracle):
+    about = (
+        "once the fleet has settled, each workload has the total that it began with, or that people have set"
+    )
+
+    def compared(self) -> list[WorkloadRef]:
+        """A workload that runs in each cluster has no total."""
+        return [
+            ref for ref in self.refs if self.is_known(ref, divided=False) and ref not in self.world.parts[1:2]
+        ]
+
+    def unsettled(self) -> list[str]:
+        totals = {
+            ref: sorted(set(map(sum, product(*self.division(ref).values())))) for ref in self.compared()
+        }
+        return [
+            f"{ref} has {self.running(ref)}, and not {' or '.join(map(str, some))} in all"
+            for ref, some in totals.items()
+            if sum(self.running(ref).values()) not in some
+        ]
+
+
+class RestingDivision(RestingOracle):
+    about = "once the fleet has settled, each cluster runs its resting replicas"
+
+    def compared(self) -> list[WorkloadRef]:
+        return [ref for ref in self.refs if self.is_known(ref, divided=True)]
+
+    def unsettled(self) -> list[str]:
+        return [
+            f"{ref} has {self.running(ref)}, and not {' or '.join(map(str, sorted(numbers)))} in {name}"
+            for ref in self.compared()
+            for name, numbers in list(self._wrong(ref).items())[:1]
+        ]
+
+    def _wrong(self, ref: WorkloadRef) -> Division:
+        return {
+            name: some
+            for name, some in self.division(ref).items()
+            if self.world.wanted(name, ref) not in some
+        }
+
+
+RESTING = (RestingTotal, RestingDivision)
