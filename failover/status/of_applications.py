@@ -4,6 +4,7 @@ import math
 import re
 from collections.abc import Iterator
 
+from failover.model.dropped_names import RELEASE_COMMAND
 from failover.model.owned_names import moved_by_others
 from failover.model.text import capitalised, counted
 from failover.status.condition import Condition, Rank, Severity, Shown
@@ -29,7 +30,7 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
         {name: one for one in found if not one.application for name in one.clusters},
     )
     dead: dict[str, list[Difference]] = {}
-    for one in differences:
+    for one in sorted(differences, key=lambda one: not _is_dropped(one)):
         for cluster in one["failing"]:
             dead.setdefault(cluster, []).append(one)
     for cluster, (first, *others) in dead.items():
@@ -45,7 +46,7 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
             sentence=f"{sentence}.",
             since=first["since"],
             commands=tuple(dict.fromkeys(one["command"] for one in (first, *others)))[:DIFFERENCES_SHOWN],
-            shown=Shown.TASK if own else Shown.NOWHERE,
+            shown=Shown.TASK if own or _is_dropped(first) else Shown.NOWHERE,
             rank=Rank.NONE if outage is not None else Rank.OUTAGE,
             summary=sentence,
         )
@@ -66,6 +67,11 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
             rank=Rank.OUTAGE if one["code"] == "name-deleted" else Rank.DIFFERENCE,
             summary=_FIRST_CLAUSE_ENDS.split(one["sentence"])[0],
         )
+
+
+def _is_dropped(difference: Difference) -> bool:
+    """Its name has left the policy. No run takes a dead address out of it, so the outage does not tell of it."""
+    return difference["command"].startswith(RELEASE_COMMAND)
 
 
 def of_clients(status: Status) -> Iterator[Condition]:

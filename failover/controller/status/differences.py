@@ -9,6 +9,7 @@ from failover.model.deletion import runs_pods
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
 from failover.planner import Difference, Intended, compare
+from failover.planner.intended.name_differences import of_departed_applications
 from failover.status import document
 
 REST_FACTOR = 10.0
@@ -23,13 +24,14 @@ class Comparison:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._found: Compared = {}
+        self._of_departed: tuple[Difference, ...] = ()
         self._holds: tuple[object, float] = (None, float("-inf"))
         self._since: dict[tuple[str, str], str] = {}
 
     def rows(self) -> tuple[dict[ApplicationName, document.Intended], list[document.Difference]]:
         """The intended state of each application, and all differences."""
         found, now = self._compare(), to_plain(self._context.now().wall)
-        differences = [one for _, some in found.values() for one in some]
+        differences = _each_once(*(one for _, some in found.values() for one in some), *self._of_departed)
         self._since = {
             (one.code, one.subject): self._since.get((one.code, one.subject), now) for one in differences
         }
@@ -48,7 +50,12 @@ class Comparison:
 
     def _compare(self) -> Compared:
         context, began = self._context, self._context.now().mono
-        about = (context.policy.generation, len(context.runs), len(context.open_runs()))
+        about = (
+            context.policy.generation,
+            len(context.runs),
+            len(context.open_runs()),
+            context.journal.owned,
+        )
         if self._holds[0] == about and began < self._holds[1]:
             return self._found
         zones = context.observed.zones_since_changes()
@@ -65,9 +72,15 @@ class Comparison:
             changed_at=context.history.changed_at,
         )
         self._found = compare(snapshot, context.policy)
+        self._of_departed = tuple(of_departed_applications(snapshot, context.policy))
         took_s = context.now().mono - began
         self._holds = (about, began + REST_FACTOR * took_s if took_s > QUICK_S else began)
         return self._found
+
+
+def _each_once(*differences: Difference) -> list[Difference]:
+    """A name that several applications have had in turn is found for each of them."""
+    return list({(one.code, one.subject, one.sentence): one for one in differences}.values())
 
 
 def _intended(found: Intended) -> document.Intended:

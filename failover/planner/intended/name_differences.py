@@ -4,12 +4,16 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from failover.model.dns_names import absolute_name, canonical_value, memory_name
-from failover.model.ids import ApplicationName, ClusterName
-from failover.model.policy import Application
+from failover.model.dropped_names import NameKey, dropped_names, release_command, subject_of
+from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
+from failover.model.plan import RunKind
+from failover.model.plan_request import PlanRequest
+from failover.model.policy import Application, Policy
 from failover.model.records import RecordSet
+from failover.model.snapshot import Snapshot
 from failover.model.text import some
 from failover.model.zones import DNSName
-from failover.planner.fleet_view import FleetView
+from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.members import intended_set, switched_on
 from failover.planner.intended.names import Duties, Duty, owners_of, should_leave
@@ -148,44 +152,66 @@ def _is_forwarded(fleet: FleetView, application: Application, cluster: ClusterNa
 
 
 def of_former_names(fleet: FleetView, application: Application) -> Iterator[Difference]:
-    """Names of ours that have left the policy. No run may change them (I14)."""
-    for zone, owner, name, kind in sorted(one for one in fleet.snapshot.owned if one[1] == application.name):
-        held = fleet.record_sets.get((zone, name, kind))
-        listed = (one for other in fleet.policy.applications for one in other.dns if one.zone == zone)
-        if held is None or any(
-            (absolute_name(one.name), one.record_type.value) == (name, kind) for one in listed
-        ):
-            continue
-        if held.steered:
-            yield from _of_former_members(owner, zone, held)
-            continue
-        values = (canonical_value(held.record_type, value) for value in held.answered)
-        clusters = sorted(
-            {one for value in values for one in fleet.owners.get((held.record_type, value), ())}
-        )
-        dead = tuple(
-            one for one in clusters if fleet.kind(one).no_longer_serves and fleet.verdicts[one].confirmed
-        )
-        if clusters:
-            yield Difference(
-                code="dead-address" if dead else "name-dropped",
-                subject=f"{zone}/{name}/{kind}",
-                application=owner,
-                sentence=f"{name} {kind} has left the policy, and still sends clients to {some(dead or clusters)}; "
-                "list it there again, or delete it in its zone",
-                command=f"failover dns status {zone}",
-                failing=dead,
-            )
+    """Names of ours that this application no longer lists. No run may change them (I14)."""
+    own = {(one.zone, absolute_name(one.name), one.record_type.value) for one in application.dns}
+    former = [
+        (zone, owner, name, kind)
+        for zone, owner, name, kind in fleet.snapshot.owned
+        if owner == application.name and (zone, name, kind) not in own
+    ]
+    for key, owner in dropped_names(fleet.policy, former).items() if former else ():
+        yield from _of_dropped_name(fleet, key, owner)
 
 
-def _of_former_members(owner: ApplicationName, zone: str, held: RecordSet) -> Iterator[Difference]:
+def of_departed_applications(snapshot: Snapshot, policy: Policy) -> Iterator[Difference]:
+    """Names of ours whose application has left the policy. They stay watched until a person releases them."""
+    known = {one.name for one in policy.applications}
+    departed = [one for one in snapshot.owned if one[1] not in known]
+    if not departed or not (dropped := dropped_names(policy, departed)):
+        return
+    domain = Domain(kind=DomainKind.FLEET, name=policy.fleet.name)
+    request = PlanRequest(run_kind=RunKind.SYNC, domain=domain, sources=(), by_person=True)
+    fleet = view_fleet(snapshot, policy, request)
+    for key, owner in dropped.items():
+        yield from _of_dropped_name(fleet, key, owner)
+
+
+def _of_dropped_name(fleet: FleetView, key: NameKey, owner: ApplicationName) -> Iterator[Difference]:
+    held = fleet.record_sets.get(key)
+    if held is None or all(zone.name != key[0] for zone in fleet.policy.zones):  # its last reading may linger
+        return
+    if held.steered:
+        yield from _of_former_members(owner, key, held)
+        return
+    values = (canonical_value(held.record_type, value) for value in held.answered)
+    clusters = sorted({one for value in values for one in fleet.owners.get((held.record_type, value), ())})
+    dead = tuple(
+        one for one in clusters if fleet.kind(one).no_longer_serves and fleet.verdicts[one].confirmed
+    )
+    remedy = (
+        "list it there again, or change it in its zone. A release only ends the watch, and its clients go on failing"
+        if dead
+        else "list it there again, delete it in its zone, or release it"
+    )
+    if clusters:
+        yield Difference(
+            code="dead-address" if dead else "name-dropped",
+            subject=subject_of(key),
+            application=owner,
+            sentence=f"{held.label} has left the policy, and still sends clients to {some(dead or clusters)}; {remedy}",
+            command=release_command(key[1]),
+            failing=dead,
+        )
+
+
+def _of_former_members(owner: ApplicationName, key: NameKey, held: RecordSet) -> Iterator[Difference]:
     """A steered name is its owner's again once it has left the policy, unless members are still switched."""
     if switched := [one.value for one in held.resting if not one.overwritten]:
         yield Difference(
             code="name-dropped",
-            subject=f"{zone}/{held.name}/{held.record_type}",
+            subject=subject_of(key),
             application=owner,
             sentence=f"{held.name} has left the policy with {some(switched)} still switched; list it there again until the "
-            f"failback, or set what the TXT record {memory_name(*held.key)} remembers",
-            command=f"failover dns status {zone}",
+            f"failback, set what the TXT record {memory_name(*held.key)} remembers, or release it as it is",
+            command=release_command(key[1]),
         )

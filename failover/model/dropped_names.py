@@ -1,0 +1,49 @@
+"""Names of ours that have left the policy. They stay watched, and no run changes them (I14), until a person releases them."""
+
+import shlex
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, TypeAlias
+
+from failover.model.dns_names import absolute_name
+from failover.model.ids import ApplicationName, ZoneName
+from failover.model.records import OwnedName
+
+if TYPE_CHECKING:
+    from failover.model.policy import Policy
+
+NameKey: TypeAlias = tuple[ZoneName, str, str]
+"""(zone, absolute name, record type)."""
+RELEASE_VERB = "dns-release"
+"""The verb of a release in the journal. Its target is the `subject_of` one record set."""
+RELEASE_COMMAND = "failover dns release"
+
+
+def listed_names(policy: "Policy") -> dict[NameKey, ApplicationName]:
+    """The application of each name of the policy."""
+    return {
+        (name.zone, absolute_name(name.name), name.record_type.value): application.name
+        for application in policy.applications
+        for name in application.dns
+    }
+
+
+def dropped_names(policy: "Policy", owned: Iterable[OwnedName]) -> dict[NameKey, ApplicationName]:
+    """The names of ours that no application lists, sorted, each with an application that had it."""
+    listed = listed_names(policy)
+    found = sorted(((zone, name, kind), owner) for zone, owner, name, kind in owned)
+    return {key: owner for key, owner in found if key not in listed}
+
+
+def subject_of(key: NameKey) -> str:
+    """`zone/name/type`."""
+    return "/".join(key)
+
+
+def without_released(owned: frozenset[OwnedName], subject: str) -> frozenset[OwnedName]:
+    """The names that stay ours after the release of one record set."""
+    return frozenset(one for one in owned if subject_of((one[0], one[2], one[3])) != subject)
+
+
+def release_command(name: str) -> str:
+    """The command as a person types it: a shell would expand a wildcard name."""
+    return f"{RELEASE_COMMAND} {shlex.quote(name.removesuffix('.'))}"
