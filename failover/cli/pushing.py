@@ -9,13 +9,14 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import InForce, fetch_policy, written_policy
 from failover.cli.run_plan import confirm
-from failover.cli.views.policy_diff import changes_between, show_changes
+from failover.cli.views.policy_diff import Change, changes_between, show_changes, with_consequences
 from failover.model import api
-from failover.model.codec import to_plain
+from failover.model.codec import from_newer, to_plain
 from failover.model.errors import PolicyError
-from failover.model.text import counted, some
+from failover.model.text import counted, one_line, some
 from failover.policy.bundle import Bundle, bundle_of, documents_by_name, rolled_back, without_secret_marks
-from failover.policy.confinement import stays_inside
+from failover.policy.confinement import load_bundle, stays_inside
+from failover.policy.consequences import Stakes, consequences_of
 
 RENDERING = ("manifests", "namespace", "values", "jobs", "replicas", "overrides")
 """The fields of an application that go into its rendered manifests."""
@@ -45,11 +46,29 @@ def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> N
 
 def diff(place: Place, output: render.Format) -> int:
     held, bundle = both_policies(place)
-    changes = changes_between(held.bundle, bundle)
+    changes = foreseen_changes(place, held.bundle, bundle)
     show_changes(changes, output)
     if not held.key and any(item.secret for one in bundle.manifests for item in one.objects):
         render.print_message("the values of Secrets were not compared: only those who may push can")
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
+
+
+def foreseen_changes(place: Place, before: Bundle, after: Bundle) -> list[Change]:
+    """What a push would change, with the consequences. Every role may ask."""
+    return with_consequences(changes_between(before, after), _consequences(place, before, after), before)
+
+
+def _consequences(place: Place, before: Bundle, after: Bundle) -> list[api.Data]:
+    """Empty if the controller cannot tell what is at stake, as an older one: the difference is still shown."""
+    if not before.files or before.files == after.files:
+        return []
+    try:
+        stakes: Stakes = from_newer(Stakes, command(place, api.POLICY_STAKES, api.Nothing(), read_only=True))
+        old, new = load_bundle(before).policy, load_bundle(after).policy
+    except (Stop, PolicyError) as error:
+        render.print_message(f"the consequences are not known: {error}")
+        return []
+    return [to_plain(one) for one in consequences_of(old, new, stakes.moves, stakes.owned)]
 
 
 def push(
@@ -100,8 +119,10 @@ def _replace(
         said = f"{last['by']} at {last['at'][:19].replace('T', ' ')} UTC: {last['reason']}".rstrip(": ")
         render.print_message(f"this replaces all of revision {last['number']}, by {said}")
     checked = command(place, api.POLICY_CHECK, request, read_only=True)
-    changes = changes_between(held.bundle, bundle)
-    show_changes(changes, output)
+    foreseen = checked.get("consequences", [])
+    show_changes(with_consequences(changes_between(held.bundle, bundle), foreseen, held.bundle), output)
+    if render.is_machine_format(output):  # the person who confirms may not see the data
+        _tell(foreseen)
     for warning in checked["warnings"]:
         render.print_message(warning)
     if dry_run or (bundle == held.bundle and held.revision):
@@ -110,9 +131,17 @@ def _replace(
     pushed = command(place, api.POLICY_PUSH, request)
     state = "is stored; a controller follows it from its start" if pushed.get("alone") else "is in force"
     render.print_message(f"revision {pushed['revision']} {state} (generation {pushed['generation']})")
+    _tell(
+        [one for one in pushed.get("consequences", ()) if one not in foreseen]
+    )  # a move may have begun meanwhile
     old = {one.application: one for one in held.bundle.manifests}
     if changed := [one.application for one in bundle.manifests if old.get(one.application) != one]:
         render.print_message(f"`failover deploy` brings the manifests of {some(changed)} into their clusters")
+
+
+def _tell(consequences: list[api.Data]) -> None:
+    for one in consequences:
+        render.print_message(f"! {one_line(one['sentence'])}")
 
 
 def get(place: Place, revision: int, output: render.Format) -> None:

@@ -54,8 +54,8 @@ WRITES_MAX = 3
 """How many times a command tries to write the last status of its run, if something else was written meanwhile."""
 RUN_VERBS = frozenset({"start", "apply", "approve", "resume-run", "abort"})
 OPERATOR_VERBS = frozenset({"pause", "resume", "ack", "cordon", "uncordon"})
-POLICY_VERBS = frozenset({"policy-get", "policy-history", "policy-check", "policy-push"})
-VERBS_WITHOUT_READING = (OPERATOR_VERBS | POLICY_VERBS) - {"resume"}
+POLICY_VERBS = frozenset({"policy-get", "policy-history", "policy-stakes", "policy-check", "policy-push"})
+VERBS_WITHOUT_READING = (OPERATOR_VERBS | POLICY_VERBS | {"name-release"}) - {"resume"}
 """Commands that need no reading of the fleet. `resume` has to see the fences first (I28)."""
 REPLICA_FIELDS = (
     "replicas_ready",

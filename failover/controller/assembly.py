@@ -10,6 +10,7 @@ from failover.controller.decisions.automation import AutomationLoop
 from failover.controller.decisions.check_commands import CheckCommands
 from failover.controller.decisions.detaching import Detaching, MakeStore
 from failover.controller.decisions.hold_commands import HoldCommands
+from failover.controller.decisions.name_commands import NameCommands
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.decisions.remote_commands import RemoteCommands
@@ -97,6 +98,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     verbs = {
         **HoldCommands(context).verbs,
         **CheckCommands(context, notifications, status).verbs,
+        **NameCommands(context).verbs,
         **PolicyCommands(context, host.source).verbs,
         **verb(api.STORE_DETACH, detaching.detach),
     }

@@ -125,6 +125,12 @@ class OfZone(Request):
     zone: str
 
 
+class OfName(Said):
+    """`name`: a DNS name, with or without its final dot."""
+
+    name: str
+
+
 class Preparing(OfZone):
     """`create`: the missing checks that were shown, each by its `for`. If another is missing, none is created."""
 
@@ -262,6 +268,13 @@ class Selftest(TypedDict):
     results: list[Data]
 
 
+class Released(TypedDict):
+    """`released`: the `zone`, `type` and `application` of each record set; none if the name was not ours."""
+
+    name: str
+    released: list[Data]
+
+
 class PolicyInForce(TypedDict):
     """`revision`: 0 while the controller follows a folder. `key`: makes the digests of Secrets; only for those who may push."""
 
@@ -271,10 +284,20 @@ class PolicyInForce(TypedDict):
     key: NotRequired[str]
 
 
+class PolicyStakes(TypedDict):
+    """`moves`: those that are open, and unfinished runs. `owned`: (zone, application, name, type) of each name of ours."""
+
+    moves: list[Data]
+    owned: list[tuple[str, str, str, str]]
+
+
 class Pushed(TypedDict):
+    """`consequences`: each with its `code`, `subject`, `cause` and `sentence`."""
+
     revision: int
     generation: str
     warnings: list[str]
+    consequences: NotRequired[list[Data]]
 
 
 class Detached(TypedDict):
@@ -341,6 +364,7 @@ ZONE_VERIFY = Route("zone-verify", "Ask the name servers of zones.", Zones, Resu
 ZONE_DISCOVER = Route("zone-discover", "Find the names of a zone that lead to the fleet.", OfZone, Discovery, leader=False)
 POLICY_GET = Route("policy-get", "The policy in force, or an earlier revision.", Revision, PolicyInForce, leader=False)
 POLICY_HISTORY = Route("policy-history", "The revisions of the policy.", Nothing, Results, leader=False)
+POLICY_STAKES = Route("policy-stakes", "What a change of the policy may concern: open moves, and names of ours.", Nothing, PolicyStakes, leader=False)
 START = Route("start", "Start the plan that was shown. Runs about objects, and adoptions, need an admin.", Starting, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
 APPLY = Route("apply", "Start a saved plan. Roles as for `start`.", Applying, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
 APPROVE = Route("approve", "Approve a run that waits.", Approving, RunMoved, RESPONDER, changes=True)
@@ -355,6 +379,7 @@ NOTIFY_TEST = Route("notify-test", "Send a test to notifiers.", Trial, Results, 
 ZONE_CHECKS = Route("zone-checks", "The health checks that a zone needs.", OfZone, ZoneChecks, ADMIN, fleet=True)
 ZONE_PREPARE = Route("zone-prepare", "Create the missing health checks of a zone.", Preparing, ZoneChecks, ADMIN, changes=True, fleet=True)
 ZONE_SELFTEST = Route("zone-selftest", "Try a zone's provider on scratch names. The answer may take minutes.", OfZone, Selftest, ADMIN, changes=True, fleet=True)
+NAME_RELEASE = Route("name-release", "Stop watching a name that has left the policy. DNS stays as it is.", OfName, Released, ADMIN, changes=True, fleet=True)
 POLICY_CHECK = Route("policy-check", "Validate a policy as a push would.", Pushing, Pushed, ADMIN, fleet=True, bytes_max=LARGE_BYTES)
 POLICY_PUSH = Route("policy-push", "Store a policy, and put it in force.", Pushing, Pushed, ADMIN, changes=True, fleet=True, bytes_max=LARGE_BYTES)
 STORE_DETACH = Route("store-detach", "Make this controller's copy a store of its own.", Detaching, Detached, ADMIN, leader=False, fleet=True)

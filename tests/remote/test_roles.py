@@ -28,7 +28,7 @@ from tests.support.shop import Shop
 
 VIEWER = {
     *("hello", "status", "standing", "journal", "plan", "survivability", "leave", "probe", "check-live"),
-    *("zone-status", "zone-verify", "zone-discover", "policy-get", "policy-history"),
+    *("zone-status", "zone-verify", "zone-discover", "policy-get", "policy-history", "policy-stakes"),
 }
 LIMITED = VIEWER | {"start", "apply", "approve", "abort", "resume-run"}
 RESPONDER = LIMITED | {"pause", "resume", "ack", "cordon", "uncordon", "notify-test"}
@@ -37,7 +37,7 @@ MAY = {
     "responder": RESPONDER,
     "lab-admin": RESPONDER
     | {"policy-check", "policy-push", "store-detach", "deployed"}
-    | {"zone-checks", "zone-prepare", "zone-selftest"},
+    | {"zone-checks", "zone-prepare", "zone-selftest", "name-release"},
     "shop-responder": LIMITED,
     "shop-admin": LIMITED,
 }
@@ -46,6 +46,7 @@ FIELDS: dict[str, dict[str, Any]] = {
     "plan": {"kind": "drain", "domain": "region/north"},
     **{name: {"zone": "lab-test"} for name in ("zone-discover", "zone-checks", "zone-selftest")},
     "zone-prepare": {"zone": "lab-test", "create": []},
+    "name-release": {"name": "former.lab.test"},
     "leave": {"cluster": "north-1"},
     "start": {"kind": "drain", "domain": "region/north", "hash": "of-no-plan"},
     "apply": {"plan": {}, "hash": ""},

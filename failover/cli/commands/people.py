@@ -71,7 +71,7 @@ def user_add(
 
 @policy_app.command("diff")
 def policy_diff(directory: Folder = None, state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Show how a folder differs from the controller's policy. Exit with 2 if it does."""
+    """Show how a folder differs from the controller's policy, and the consequences of a push. Exit with 2 if it does."""
     from failover.cli.pushing import diff
 
     raise Stop(diff(_with_folder(state, directory), output))
@@ -89,7 +89,7 @@ def policy_push(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Validate a folder here and at the controller, show the difference, ask, and put it in force. It deploys nothing."""
+    """Validate a folder here and at the controller, show the difference and its consequences, ask, and put it in force. It deploys nothing."""
     from failover.cli.pushing import push
 
     push(
@@ -139,7 +139,7 @@ def policy_rollback(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Put an earlier revision in force again. Users and token digests stay as they are."""
+    """Put an earlier revision in force again, after showing the consequences. Users and token digests stay as they are."""
     from failover.cli.pushing import rollback
 
     rollback(place_of(state), revision, reason=reason, yes=yes, dry_run=dry_run, output=output)

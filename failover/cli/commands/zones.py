@@ -1,4 +1,4 @@
-"""The `dns` commands: `repair`, `adopt` and `prepare` change records by a run, `selftest` its own; the others only read."""
+"""The `dns` commands: `repair`, `adopt` and `prepare` change records by a run, `selftest` its own; the others change none."""
 
 from typing import Annotated
 
@@ -121,6 +121,32 @@ dns_app.command(
 dns_app.command("adopt", help="Adopt existing records that failover did not write, as they are.")(
     mover("adoption", ZoneArgument)
 )
+
+
+@dns_app.command("release")
+def dns_release(
+    name: Annotated[str, typer.Argument(metavar="NAME", help="A DNS name that has left the policy.")],
+    reason: Reason = "",
+    take_over: TakeOver = False,
+    state: State = None,
+    policies: Policies = None,
+    output: Output = render.Format.TABLE,
+) -> None:
+    """Stop watching a name that has left the policy. Its records stay as they are, and are no longer failover's."""
+    from failover.cli.client.sending import command
+    from failover.model.records import label_of
+
+    place = place_of(state, policies, take_over)
+    answer = command(place, api.NAME_RELEASE, api.OfName(name=name, reason=reason))
+    if render.data({key: answer[key] for key in ("name", "released")}, output):
+        return
+    for one in answer["released"]:
+        label = label_of(answer["name"], one["type"])
+        render.line(
+            f"{label} in zone {one['zone']} is released: failover no longer watches it, and has left its records as they are"
+        )
+    if not answer["released"]:
+        render.line(f"nothing to release: {answer['name']} is no name of failover, or was released before")
 
 
 @dns_app.command("prepare")

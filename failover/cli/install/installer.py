@@ -29,9 +29,9 @@ from failover.cli.install.values import choose_values, read_addresses
 from failover.cli.install.waiting import until
 from failover.cli.membership.files import write_private
 from failover.cli.policy_source import fetch_policy
-from failover.cli.pushing import both_policies
+from failover.cli.pushing import both_policies, foreseen_changes
 from failover.cli.run_plan import confirm
-from failover.cli.views.policy_diff import changes_between, show_changes
+from failover.cli.views.policy_diff import show_changes
 from failover.cli.views.status import status
 from failover.model import api
 from failover.model.codec import to_plain
@@ -208,7 +208,7 @@ class Installer:
         if pushes:
             held, bundle = both_policies(self._remote())
             render.line(f"{self._place.policies} is pushed as a whole.")
-            if changes := changes_between(held.bundle, bundle):
+            if changes := foreseen_changes(self._remote(), held.bundle, bundle):
                 show_changes(changes, render.Format.TABLE)
         return bool(more or pushes or any(news.values()))
 

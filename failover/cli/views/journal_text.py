@@ -15,6 +15,7 @@ VERBS = {
     "cordon": "cordoned",
     "uncordon": "uncordoned",
     "policy-push": "pushed policy",
+    "dns-release": "released the name",
 }
 LANDED = ("applied", "unchanged")
 

@@ -1,7 +1,7 @@
-"""Shows how two policy bundles differ: their files and their objects, as unified diffs."""
+"""Shows how two policy bundles differ: their files and their objects, as unified diffs, and the consequences."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from difflib import unified_diff
 from typing import TypedDict
 
@@ -9,21 +9,27 @@ import yaml
 
 from failover.cli import render
 from failover.cli.render import Colour, Coloured
+from failover.model.api import Data
 from failover.model.codec import to_plain
 from failover.model.objects import Manifest
-from failover.policy.bundle import Bundle
+from failover.policy.bundle import Bundle, documents_by_name
 
 LINES_MAX = 200
 """Of one file or object, unless `-o wide` asks for all."""
+CONSEQUENCES_MAX = 50
+"""Unless `-o wide` asks for all."""
+CAUSES = {"Application": "application", "Cluster": "cluster", "DNSZone": "zone"}
+"""How a consequence names each kind of document as its `cause`."""
 COLOURS = {"+": Colour.GREEN, "-": Colour.RED}
 
 
 class Change(TypedDict):
-    """`change`: added, changed or removed."""
+    """`change`: added, changed or removed. `consequences`: those that follow from the change of this file."""
 
     name: str
     change: str
     diff: list[str]
+    consequences: list[Data]
 
 
 def changes_between(before: Bundle, after: Bundle) -> list[Change]:
@@ -71,7 +77,24 @@ def _text(manifest: Manifest | None) -> str | None:
 def _change(name: str, before: str | None, after: str | None) -> Change:
     word = "added" if before is None else "removed" if after is None else "changed"
     lines = list(unified_diff((before or "").splitlines(), (after or "").splitlines(), lineterm="", n=2))[2:]
-    return Change(name=name, change=word, diff=lines)
+    return Change(name=name, change=word, diff=lines, consequences=[])
+
+
+def with_consequences(changes: list[Change], consequences: Sequence[Data], before: Bundle) -> list[Change]:
+    """Each consequence stands at the file that defined its cause; failing that, at the fleet's file or the first change."""
+    if not changes or not consequences:
+        return changes
+    places: dict[str, int] = {}
+    for at, one in enumerate(changes):
+        file = Bundle(files={one["name"]: before.files.get(one["name"], "")})
+        for kind, word in CAUSES.items():
+            places |= {f"{word}/{name}": at for name in documents_by_name(file, kind)}
+        if documents_by_name(file, "Fleet"):
+            places["fleet"] = at
+    found: list[Change] = [{**one, "consequences": []} for one in changes]
+    for item in consequences:
+        found[places.get(item["cause"], places.get("fleet", 0))]["consequences"].append(item)
+    return found
 
 
 def show_changes(changes: list[Change], output: render.Format) -> None:
@@ -83,6 +106,25 @@ def show_changes(changes: list[Change], output: render.Format) -> None:
             render.line(Coloured(f"  {text}", COLOURS[text[0]]) if text[:1] in COLOURS else f"  {text}")
     if not changes:
         render.line("no difference from the controller's policy")
+    _show_consequences([item for one in changes for item in one["consequences"]], output)
+
+
+def _show_consequences(consequences: list[Data], output: render.Format) -> None:
+    """They come last, so that they stand above the question. Refusals come first among them."""
+    if not consequences:
+        return
+    render.line()
+    render.line(Coloured("CONSEQUENCES", Colour.BOLD))
+    ordered = sorted(consequences, key=lambda one: not one["refusal"])
+    shown = ordered if output is render.Format.WIDE else ordered[:CONSEQUENCES_MAX]
+    for one in shown:
+        refusal = one["refusal"]
+        said = f"a push is refused ({refusal['code']}): " if refusal else ""
+        render.paragraph(
+            Coloured(f"! {said}{one['sentence']}", Colour.RED if refusal else Colour.YELLOW), indent="  "
+        )
+    if len(shown) < len(ordered):
+        render.line(f"  … {len(ordered) - len(shown)} more: `-o wide` shows all")
 
 
 def _shown(lines: list[str], *, whole: bool) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""The commands that read and push the policy: `policy-get`, `policy-history`, `policy-check`, `policy-push`."""
+"""The commands that read and push the policy: `policy-get`, `policy-history`, `policy-stakes`, `policy-check`, `policy-push`."""
 
 import asyncio
 from contextlib import suppress
@@ -8,6 +8,7 @@ from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.policy_watcher import PolicySource
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
+from failover.controller.state.stakes import stakes_of
 from failover.controller.stored_policy import (
     REVISIONS_KEPT,
     Revision,
@@ -26,8 +27,11 @@ from failover.model.text import some
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of, without_secret_marks
 from failover.policy.confinement import named_files
+from failover.policy.consequences import consequences_of
 
 CLUSTERS_CHECKED = 20
+RECEIPT_ITEMS_MAX = 20
+"""Of the warnings, and of the consequences, that the journal keeps with a push."""
 
 
 class PolicyCommands:
@@ -39,6 +43,7 @@ class PolicyCommands:
         self.verbs: Verbs = {
             **verb(api.POLICY_GET, self.get),
             **verb(api.POLICY_HISTORY, self.history),
+            **verb(api.POLICY_STAKES, self.stakes),
             **verb(api.POLICY_CHECK, self.check),
             **verb(api.POLICY_PUSH, self.push),
         }
@@ -53,6 +58,11 @@ class PolicyCommands:
                 {key: item for key, item in one.items() if key != "revoked"} for one in to_plain(known)
             ]
         }
+
+    async def stakes(self, request: api.Nothing, caller: Caller) -> api.Data:
+        """For `policy diff`, which works out the consequences itself: a viewer sends the controller no policy."""
+        found: api.Data = to_plain(stakes_of(self._context))
+        return found
 
     async def get(self, request: api.Revision, caller: Caller) -> api.Data:
         """Only those who may push get the digests of Secrets, and their key."""
@@ -135,6 +145,14 @@ class PolicyCommands:
             raise Refused([Refusal(code="missing-file", sentence=one) for one in lacking[:10]])
         return [*map(str, result.warnings), *(*lacking, *warnings)[:10]]
 
+    def _consequences(self, after: Policy) -> list[api.Data]:
+        """Raises Refused if it renames a cluster of an open move."""
+        stakes = stakes_of(self._context)
+        found = consequences_of(self._context.policy, after, stakes.moves, stakes.owned)
+        if refusals := [one.refusal for one in found if one.refusal is not None]:
+            raise Refused(refusals)
+        return [to_plain(one) for one in found]
+
     def _has_admin(self, policy: Policy) -> bool:
         return any(one.owns_policy and not one.has_expired(self._context.now().wall) for one in policy.users)
 
@@ -144,6 +162,7 @@ class PolicyCommands:
             "revision": request.base + 1,
             "generation": result.policy.generation,
             "warnings": await self._warnings(result),
+            "consequences": self._consequences(result.policy),
         }
 
     async def push(self, request: api.Pushing, caller: Caller) -> api.Data:
@@ -159,9 +178,11 @@ class PolicyCommands:
                 None,
             )
             warnings: list[str] = []
+            consequences: list[api.Data] = []
             if revision is None:
                 bundle, result = await self._validated(request)
                 warnings, known = await self._warnings(result), await self._revisions()
+                consequences = self._consequences(result.policy)
                 revoked = _digests(context.policy).keys() - _digests(result.policy).keys()
                 if len(known) == REVISIONS_KEPT:  # the oldest one goes now
                     revoked |= set(known[0].revoked)
@@ -175,13 +196,15 @@ class PolicyCommands:
                     revoked=tuple(sorted(revoked)),
                 )
                 await save_revision(self._store, bundle, revision, context.leadership.epoch)
-            answer = {"revision": revision.number, "generation": revision.generation, "warnings": warnings}
+            answer = {"revision": revision.number, "generation": revision.generation}
+            told: api.Data = {"warnings": warnings, "consequences": consequences}
             said = PersonSaid(
                 verb="policy-push", target=f"revision {revision.number}", actor=actor, reason=revision.reason
             )
-            await context.append([("", said), *caller.receipt(answer | {"warnings": warnings[:20]})])
+            kept = {key: items[:RECEIPT_ITEMS_MAX] for key, items in told.items()}
+            await context.append([("", said), *caller.receipt(answer | kept)])
             await context.releases.read_files()
-            return answer
+            return answer | told
 
 
 def _digests(policy: Policy) -> dict[str, str]:

@@ -11,6 +11,7 @@ from failover.controller.state.run_history import Folded, RunHistory
 from failover.execution.guards.owned_names import owned_by
 from failover.execution.runs.fold import apply, drafted, finished, shifted
 from failover.execution.runs.object_ledger import ObjectLedger
+from failover.model.dropped_names import RELEASE_VERB, without_released
 from failover.model.ids import RunId
 from failover.model.journal import (
     ClockJumped,
@@ -18,6 +19,7 @@ from failover.model.journal import (
     JobFinished,
     JournalEntry,
     LeaderChanged,
+    PersonSaid,
     Run,
     RunClosed,
     RunOpened,
@@ -50,7 +52,7 @@ class JournalState:
     runs: dict[RunId, Run] = field(default_factory=dict)
     folded: Folded = field(default_factory=Folded)
     owned: frozenset[OwnedName] = frozenset()
-    """DNS names that failover has written."""
+    """DNS names that failover has written, and that no person has released since."""
     ledger: ObjectLedger = field(default_factory=ObjectLedger)
     """Kubernetes objects that failover created or adopted."""
     receipts: Receipts = field(default_factory=Receipts)
@@ -84,6 +86,8 @@ class JournalState:
         self.receipts.note(event, entry.at)
         if isinstance(event, JobFinished):
             self.jobs[event.schedule] = entry
+        if isinstance(event, PersonSaid) and event.verb == RELEASE_VERB:
+            self.owned = without_released(self.owned, event.target)
         if isinstance(event, ClockJumped | LeaderChanged):
             self.clock = (event.boot_id, event.origin)
         if isinstance(event, ClockJumped):

@@ -1,0 +1,53 @@
+"""Collects from the journal what a change of the policy may concern: the open moves, and the names of ours."""
+
+from collections.abc import Collection, Iterable, Iterator
+
+from failover.controller.state.context import Context
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.plan import subject_of
+from failover.model.steps import ClusterStep, Step, WaitReadyStep
+from failover.policy.consequences import OpenMove, Stakes
+
+
+def stakes_of(context: Context) -> Stakes:
+    return Stakes(moves=(*_finished(context), *_unfinished(context)), owned=context.journal.owned)
+
+
+def _finished(context: Context) -> Iterator[OpenMove]:
+    """One move for each domain, as in `status`. A preparation may have started the replicas that stand in."""
+    displacements = context.history.displacements
+    for domain in dict.fromkeys(one.domain for one in displacements if one.moved):
+        own = [one for one in displacements if one.domain == domain and one.moved]
+        sources = {name for one in own for name in one.plan.sources}
+        moved = {name for one in own for name in one.moved}
+        related = (one for one in displacements if sources.intersection(one.plan.sources))
+        steps = (step for one in related for step in one.plan.steps)
+        yield OpenMove(
+            title=f"{own[-1].plan.run_kind} of {domain}",
+            sources=tuple(sorted(sources)),
+            stand_ins=tuple(sorted(_clusters_of(steps, moved) - sources)),
+            applications=tuple(sorted(moved)),
+        )
+
+
+def _unfinished(context: Context) -> Iterator[OpenMove]:
+    for run in context.open_runs():
+        plan = run.plan
+        yield OpenMove(
+            title=f"{plan.run_kind} of {subject_of(plan.run_kind, str(plan.domain), run.applications)}",
+            run=run.id,
+            sources=plan.sources,
+            stand_ins=tuple(sorted(_clusters_of(plan.steps, set(run.applications)) - set(plan.sources))),
+            applications=run.applications,
+        )
+
+
+def _clusters_of(steps: Iterable[Step], applications: Collection[ApplicationName]) -> set[ClusterName]:
+    """The clusters in which steps for these applications change or await something."""
+    found: set[ClusterName] = set()
+    for step in (one for one in steps if one.application in applications):
+        if isinstance(step, ClusterStep):
+            found.add(step.cluster)
+        elif isinstance(step, WaitReadyStep):
+            found.update(step.clusters)
+    return found

@@ -1,0 +1,298 @@
+"""Says what a change of the policy does to the fleet: what loses its protection, and which open moves it touches."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.dropped_names import NameKey, listed_names, release_command, subject_of
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.policy import Application, ClusterEntry, Mode, Policy
+from failover.model.reasons import Refusal
+from failover.model.records import OwnedName, RecordType, label_of
+from failover.model.text import some
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OpenMove:
+    """A finished move without its failback, or an unfinished `run`.
+
+    `title`: such as `drain of region/west`. `stand_ins`: the clusters beside its sources in which it has changed or awaits something.
+    """
+
+    title: str
+    run: str = ""
+    sources: tuple[ClusterName, ...]
+    stand_ins: tuple[ClusterName, ...]
+    applications: tuple[ApplicationName, ...]
+
+    def __str__(self) -> str:
+        return f"the unfinished {self.title} (run {self.run})" if self.run else f"the open {self.title}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stakes:
+    """All that a change may concern beside the two policies. `owned`: the names of ours."""
+
+    moves: tuple[OpenMove, ...] = ()
+    owned: frozenset[OwnedName] = frozenset()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Consequence:
+    """`cause`: the part of the policy whose change has it: `application/NAME`, `cluster/NAME` or `zone/NAME`.
+
+    `refusal`: why no push may have this consequence now; None if one may.
+    """
+
+    code: str
+    subject: str
+    cause: str
+    sentence: str
+    refusal: Refusal | None = None
+
+
+def consequences_of(
+    before: Policy, after: Policy, moves: Sequence[OpenMove], owned: Collection[OwnedName]
+) -> tuple[Consequence, ...]:
+    """What follows if `after` replaces `before`. Additions take nothing away, and have no consequence here."""
+    change = _Change(before, after, owned)
+    lasting = [one for one in moves if one.run or change.could_fail_back(one)]
+    return (
+        *_of_clusters(change, lasting),
+        *_of_applications(change),
+        *_of_names(change),
+        *_of_zones(change),
+        *(found for one in lasting for found in _of_move(change, one)),
+    )
+
+
+class _Change:
+    """Both policies, indexed by names."""
+
+    def __init__(self, before: Policy, after: Policy, owned: Collection[OwnedName]) -> None:
+        both = (before, after)
+        self.old_clusters, self.new_clusters = ({one.name: one for one in p.fleet.clusters} for p in both)
+        self.old_applications, self.new_applications = (
+            {one.name: one for one in p.applications} for p in both
+        )
+        self.old_zones, self.new_zones = ({one.name: one for one in p.zones} for p in both)
+        self.old_names, self.new_names = map(listed_names, both)
+        self.owners: dict[NameKey, set[ApplicationName]] = {}
+        for zone, owner, name, kind in owned:
+            self.owners.setdefault((zone, name, kind), set()).add(owner)
+
+    def could_fail_back(self, move: OpenMove) -> bool:
+        """No failback can close a move whose sources or applications have all left the policy, so it binds no change."""
+        return any(one in self.old_clusters for one in move.sources) and any(
+            one in self.old_applications for one in move.applications
+        )
+
+
+# -- clusters ----------------------------------------------------------------------------------------------------------
+
+
+def _marks_of(entry: ClusterEntry) -> frozenset[str]:
+    """All by which the policy tells this cluster from others, in words."""
+    access = entry.access
+    marks = {f"the endpoint {one}" for one in entry.ipv4}
+    marks |= {f"the endpoint {canonical_value(RecordType.AAAA, one)}" for one in entry.ipv6}
+    if entry.hostname:
+        marks.add(f"the endpoint {absolute_name(entry.hostname)}")
+    if access.in_cluster:
+        marks.add("the access `inCluster`")
+    elif access.context or access.kubeconfig:
+        context = f"the context {access.context}" if access.context else "the current context"
+        marks.add(f"{context} of {access.kubeconfig or 'the default kubeconfig'}")
+    return frozenset(marks)
+
+
+def _renames(change: _Change) -> dict[ClusterName, tuple[ClusterName, list[str]]]:
+    """By each name that disappears: the new name of the same cluster, and the marks that both have.
+
+    A mark that a remaining cluster has as well, such as a shared load balancer, identifies none.
+    """
+    old, new = change.old_clusters, change.new_clusters
+    added = {name: _marks_of(entry) for name, entry in new.items() if name not in old}
+    if not added:
+        return {}
+    shared = {
+        mark for name in old.keys() & new.keys() for mark in _marks_of(old[name]) & _marks_of(new[name])
+    }
+    found = {}
+    for name in old.keys() - new.keys():
+        marks = _marks_of(old[name]) - shared
+        heir = max(added, key=lambda one: len(marks & added[one]))
+        if same := marks & added[heir]:
+            found[name] = (heir, sorted(same))
+    return found
+
+
+def _of_clusters(change: _Change, moves: Sequence[OpenMove]) -> Iterator[Consequence]:
+    renames = _renames(change)
+    for name in sorted(change.old_clusters.keys() - change.new_clusters.keys()):
+        if name in renames:
+            yield _renamed(name, *renames[name], moves)
+        else:
+            yield Consequence(
+                code="cluster-leaves",
+                subject=name,
+                cause=f"cluster/{name}",
+                sentence=f"cluster {name} leaves the fleet: no probe sees its loss. Its workloads go on running, and a name that holds its address keeps it",
+            )
+
+
+def _renamed(old: ClusterName, new: ClusterName, marks: list[str], moves: Sequence[OpenMove]) -> Consequence:
+    """The journal knows a cluster only by its name, so a move could not undo under the new one what it did under the old."""
+    sentence, refusal = f"cluster {old} is renamed to {new}, which counts as a new cluster", None
+    if held := [one for one in moves if old in (*one.sources, *one.stand_ins)]:
+        sentence = (
+            f"cluster {old} is renamed to {new} during {held[0]}, which knows it only as {old}: "
+            f"keep that name until {'the run has ended' if held[0].run else 'the failback'}"
+        )
+        evidence = (
+            *(f"{old} and {new} both have {mark}" for mark in marks),
+            *(f"{old} is {_role_of(old, one)} of {one}" for one in held),
+        )
+        refusal = Refusal(code="renamed-in-move", sentence=sentence, evidence=evidence)
+    return Consequence(
+        code="cluster-renamed", subject=old, cause=f"cluster/{old}", sentence=sentence, refusal=refusal
+    )
+
+
+def _role_of(cluster: ClusterName, move: OpenMove) -> str:
+    return "a source" if cluster in move.sources else "a stand-in" if move.sources else "a cluster"
+
+
+# -- applications, names and zones -------------------------------------------------------------------------------------
+
+
+def _of_applications(change: _Change) -> Iterator[Consequence]:
+    for name, old in sorted(change.old_applications.items()):
+        new = change.new_applications.get(name)
+        if new is None:
+            code = "application-leaves"
+            sentence = f"application {name} is no longer protected: its workloads go on running, and nothing moves them after a loss"
+        elif new.mode.rank < old.mode.rank and old.mode.rank >= Mode.APPROVE.rank:
+            code = "mode-lowered"
+            waits = (
+                "waits for an approval" if new.mode is Mode.APPROVE else "moves only by a person's command"
+            )
+            sentence = f"application {name} goes from mode {old.mode} to {new.mode}: after a loss it {waits}"
+        else:
+            continue
+        yield Consequence(code=code, subject=name, cause=f"application/{name}", sentence=sentence)
+
+
+def _of_names(change: _Change) -> Iterator[Consequence]:
+    for key, old in sorted(change.old_names.items()):
+        zone, name, kind = key
+        new, owners = change.new_names.get(key), change.owners.get(key, set())
+        what = f"{label_of(name, kind)} in zone {zone}"
+        if new is None:
+            code = "name-leaves"
+            sentence = f"{what} is no longer protected: no run takes a dead address out of it. {_watch_of(change, key)}"
+        elif (
+            old in owners
+            and new not in owners
+            and kind != RecordType.STEERED
+            and not change.new_zones[zone].adopt
+        ):
+            code = "name-needs-adoption"
+            sentence = (
+                f"{what} goes from {old} to {new}, and is not protected until `failover dns adopt {zone}`"
+            )
+        else:
+            continue
+        yield Consequence(code=code, subject=subject_of(key), cause=f"application/{old}", sentence=sentence)
+
+
+def _watch_of(change: _Change, key: NameKey) -> str:
+    """Whether `status` goes on watching a name that leaves."""
+    zone, name, kind = key
+    if zone not in change.new_zones:
+        return "Nothing watches it, because its zone leaves too"
+    if key not in change.owners:
+        return "Nothing watches it, because failover has never written or adopted it"
+    if kind == RecordType.STEERED:
+        return f"`failover status` names it while a member is still switched, until `{release_command(name)}`"
+    return f"`failover status` watches it until `{release_command(name)}`"
+
+
+def _of_zones(change: _Change) -> Iterator[Consequence]:
+    for zone in sorted(change.old_zones.keys() - change.new_zones.keys()):
+        ours = sorted({name for at, name, _ in change.owners if at == zone})
+        unwatched = f": nothing watches {some(ours)} there, which failover has written" if ours else ""
+        yield Consequence(
+            code="zone-leaves",
+            subject=zone,
+            cause=f"zone/{zone}",
+            sentence=f"zone {zone} leaves the policy, and is no longer read{unwatched}",
+        )
+
+
+# -- open moves --------------------------------------------------------------------------------------------------------
+
+
+def _of_move(change: _Change, move: OpenMove) -> Iterator[Consequence]:
+    touches = (
+        *(
+            (f"cluster/{one}", _cluster_in_move(change, move, one))
+            for one in (*move.sources, *move.stand_ins)
+        ),
+        *((f"application/{one}", _application_in_move(change, move, one)) for one in move.applications),
+    )
+    for cause, what in touches:
+        if what:
+            yield Consequence(
+                code="move-touched",
+                subject=move.run or move.title,
+                cause=cause,
+                sentence=f"{move} is touched: {what}",
+            )
+
+
+def _cluster_in_move(change: _Change, move: OpenMove, name: ClusterName) -> str:
+    """How the change of one of its clusters touches a move; "" if it does not."""
+    old, new = change.old_clusters.get(name), change.new_clusters.get(name)
+    who = f"{name}, {_role_of(name, move)} of it,"
+    if old is None:
+        return ""
+    if new is None:
+        if move.run:
+            return f"{who} leaves, and the run can change nothing there"
+        lost = (
+            "returns anything to it"
+            if name in move.sources
+            else "takes back the replicas that were added there"
+        )
+        return f"{who} leaves, and no failback {lost}"
+    if _marks_of(old) != _marks_of(new):
+        return f"{who} gets another endpoint or kubeconfig context"
+    if moved := [str(one) for one in new.domains() if one not in old.domains()]:
+        return f"{who} is in {some(moved)} from now on"
+    return ""
+
+
+def _application_in_move(change: _Change, move: OpenMove, name: ApplicationName) -> str:
+    """How the change of one of its applications touches a move; "" if it does not."""
+    old, new = change.old_applications.get(name), change.new_applications.get(name)
+    if old is None:
+        return ""
+    if new is None:
+        stays = "the run may end with a part of its plan undone" if move.run else "no failback returns it"
+        return f"{name} leaves the policy, and {stays}"
+    keys = ((one.zone, absolute_name(one.name), one.record_type.value) for one in old.dns)
+    if gone := sorted({key[1] for key in keys if key not in change.new_names}):
+        return f"{name} loses {some(gone)}, whose records stay as they are now"
+    if _is_placed_anew(old, new):
+        follows = "the run keeps its plan" if move.run else "the failback follows the new one"
+        return f"{name} gets another placement, and {follows}"
+    return ""
+
+
+def _is_placed_anew(old: Application, new: Application) -> bool:
+    """Only workloads that both have are compared: the policy in force also has those of the deployed manifests."""
+    placements = {one.ref: one.placement for one in old.workloads}
+    return old.placement != new.placement or any(
+        placements.get(one.ref, one.placement) != one.placement for one in new.workloads
+    )
