@@ -1,8 +1,9 @@
 """Indexes a snapshot and its policy for the planner, so that each lookup takes constant time."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from typing import Any, TypeVar, cast
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.endpoints import is_reachable
@@ -21,6 +22,8 @@ from failover.planner.objects.creation import Creations, creations, with_empty_w
 from failover.planner.objects.residents import as_empty, companions, is_resident, on_standby
 from failover.planner.target.cluster_replicas import OpenMoves, spare_replicas
 from failover.policy.released import with_releases
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,6 +65,14 @@ class FleetView:
     releases: Mapping[ApplicationName, Release] = field(default_factory=dict)
     unproven: Mapping[ApplicationName, str] = field(default_factory=dict)
     overrides_used: set[str] = field(default_factory=set)
+    _derived: dict[tuple[object, ApplicationName], Any] = field(default_factory=dict, init=False)
+
+    def once(self, derive: "Callable[[FleetView, Application], T]", application: Application) -> T:
+        """The value of a function of this view and an application. It is computed at the first call."""
+        key = (derive, application.name)
+        if key not in self._derived:
+            self._derived[key] = derive(self, application)
+        return cast(T, self._derived[key])
 
     def as_written(self, application: Application) -> Application:
         """The application without the weights and groups of a time window."""

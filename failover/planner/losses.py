@@ -1,5 +1,6 @@
 """Counts the replicas that each workload loses with the sources, and finds the clusters that may take them."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from failover.model.ids import ApplicationName, ClusterName
@@ -9,10 +10,10 @@ from failover.model.policy import Application, PlacementRule, Workload, Workload
 from failover.model.reasons import Refusal
 from failover.model.resources import Resources
 from failover.planner.fleet_view import FleetView
+from failover.planner.needs import clients_in, need_of
 from failover.planner.records.switching import standby_clusters
 from failover.planner.stuck import Stuck, replicas_in, sentences, stuck_in
 from failover.planner.targets import broken_there, preference
-from failover.planner.unpublished import clusters_without_traffic
 
 Targets = dict[ClusterName, Refusal | None]
 
@@ -61,6 +62,17 @@ class PlacementRequest:
     """Every cluster that serves runs the same number."""
     capacity_lost: int = 0
     """Of such a workload: replicas that leave with the sources and are not replaced."""
+    for_clients: frozenset[ClusterName] = frozenset()
+    """Candidates whose minimum is what their share of the clients needs."""
+
+    def with_minimums(self, least: Mapping[ClusterName, int]) -> "PlacementRequest":
+        """The case in which these clusters get at least so many replicas, as far as their maximums allow."""
+        raised = {
+            name: (replace(rule, min_replicas=min(least[name], rule.max_replicas or least[name])), state)
+            for name, (rule, state) in self.candidates.items()
+            if least.get(name, 0) > max(rule.min_replicas, state.wanted) and rule.weight
+        }
+        return replace(self, candidates=self.candidates | raised, for_clients=self.for_clients.union(raised))
 
     @property
     def key(self) -> str:
@@ -107,10 +119,21 @@ def placement_requests(
     fleet: FleetView, application: Application, targets: Targets
 ) -> tuple[PlacementRequest, ...]:
     """One case for each workload of an application."""
-    without_traffic = clusters_without_traffic(fleet, application, targets)
+    without_traffic = _left_for_good(fleet, application, targets)
     return tuple(
         _case(fleet, application, workload, targets, without_traffic) for workload in application.workloads
     )
+
+
+def _left_for_good(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:
+    """Clusters that a run has moved away from, that have no clients, and that cannot get any."""
+    moved = {
+        cluster
+        for cluster, name in fleet.snapshot.away
+        if name == application.name and cluster not in fleet.sources and targets.get(cluster) is not None
+    }
+    clients = clients_in(fleet, application) if moved else None
+    return (clients.expecting & moved).difference(clients.shares({})) if clients else frozenset()
 
 
 def _case(
@@ -227,7 +250,7 @@ def candidates(
     """Clusters of the workload's placement that may take replicas. Adds a note for each that may not."""
     found: dict[ClusterName, tuple[PlacementRule, WorkloadState]] = {}
     moves_away = fleet.unplanned or fleet.request.run_kind is RunKind.DRAIN
-    standbys = standby_clusters(fleet, application) if moves_away else frozenset()
+    further = _further_from_clients(fleet, application, workload, targets) if moves_away else {}
     for rule in sorted(workload.placement, key=lambda rule: rule.cluster):
         if rule.cluster in fleet.sources:
             continue
@@ -243,9 +266,33 @@ def candidates(
             remedy = why or "the object does not exist there; create it with 0 replicas"
             notes[f"{rule.cluster} cannot take {workload.ref}: {remedy}"] = None
             continue
-        later = (preference(fleet, rule.cluster) + (rule.cluster in standbys)) * GROUPS
+        later = (preference(fleet, rule.cluster) + further.get(rule.cluster, 0)) * GROUPS
         found[rule.cluster] = (replace(rule, group=rule.group + later) if later else rule, state)
     return found
+
+
+def _further_from_clients(
+    fleet: FleetView, application: Application, workload: Workload, targets: Targets
+) -> dict[ClusterName, int]:
+    """Replacements go where the clients go: then to standbys and to each reserve in its turn, and last where no name leads."""
+    found = dict.fromkeys(standby_clusters(fleet, application), 1)
+    if not application.dns or not (clients := clients_in(fleet, application)).known:
+        return found
+    reached = clients.shares({}).keys() - fleet.sources | clients.expecting
+    others = [
+        rule.cluster
+        for rule in workload.placement
+        if rule.cluster not in reached and targets.get(rule.cluster) is None
+    ]
+    if not others or not need_of(fleet, application, workload).follows_names:
+        return found
+    turns = [
+        one
+        for one in dict.fromkeys(one for name in application.dns for one in name.clusters)
+        if one in others
+    ]
+    first = int(bool(reached - fleet.sources))
+    return {one: first + (turns.index(one) if one in turns else len(turns)) for one in others} | found
 
 
 def _runs_elsewhere(fleet: FleetView, workload: Workload) -> list[ClusterName]:

@@ -16,10 +16,12 @@ from failover.planner.deploy import plan_deploy
 from failover.planner.explain import totals
 from failover.planner.failback.jointly import plan_returns
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.losses import placement_requests
+from failover.planner.losses import Targets, placement_requests
 from failover.planner.objects.creation import create_before_scale
 from failover.planner.objects.removal import plan_removal
 from failover.planner.objects.residents import keep_residents
+from failover.planner.placement.adapter import JointPlacement
+from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.free_room import free_room
 from failover.planner.preparation import only_additions
 from failover.planner.rebalance import plan_rebalance
@@ -32,7 +34,7 @@ from failover.planner.steps.split import within_share
 from failover.planner.target.recording import resting_rows
 from failover.planner.targets import target_refusal, target_refusals
 from failover.planner.together.groups import published_in
-from failover.planner.together.placing import place_together
+from failover.planner.together.placing import Cases, place_together
 from failover.planner.zone_repair import plan_names
 
 
@@ -108,8 +110,7 @@ def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[
     settled: dict[ApplicationName, ApplicationSteps] = {}
     for attempt in range(len(concerned) + 1):
         rest = [application for application in concerned if application.name not in settled]
-        asked, placed = place_together(fleet, {one.name: cases[one.name] for one in rest}, free, targets)
-        parts = {one.name: plan_relocation(fleet, one, asked[one.name], placed, targets) for one in rest}
+        placed, parts = _place_for_clients(fleet, rest, cases, free, targets)
         refused = [one for one in rest if parts[one.name].plan.left_out is not None]
         taking = [one for one in refused if any(case.key in placed.totals for case in cases[one.name])]
         if not taking:
@@ -119,6 +120,32 @@ def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[
         for one in refused if attempt >= ROUNDS_MAX else [last]:
             settled[one.name] = parts[one.name]
     return [settled[application.name] for application in concerned]
+
+
+def _place_for_clients(
+    fleet: FleetView, applications: Sequence[Application], cases: Cases, free: FreeCapacity, targets: Targets
+) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
+    """Places by the policy's weights. If a cluster then has too few replicas for its clients, places again with that minimum."""
+
+    def place(cases: Cases) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
+        asked, placed = place_together(fleet, cases, free, targets)
+        return placed, {
+            one.name: plan_relocation(fleet, one, asked[one.name], placed, targets) for one in applications
+        }
+
+    first = {one.name: cases[one.name] for one in applications}
+    placed, parts = place(first)
+    again = {
+        name: tuple(case.with_minimums(parts[name].starved.get(case.workload.ref, {})) for case in some)
+        for name, some in first.items()
+        if parts[name].starved and not parts[name].plan.unplaced
+    }
+    if not any(case.for_clients for some in again.values() for case in some):
+        return placed, parts
+    second = place({**first, **again})
+    # After a loss, replicas that start at once are worth more than those that wait for new nodes.
+    slower = any(one.plan.on_new_nodes > parts[name].plan.on_new_nodes for name, one in second[1].items())
+    return (placed, parts) if slower and fleet.unplanned else second
 
 
 def _returns(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:

@@ -1,25 +1,29 @@
 """Plans one application's part of an evacuation, a steering or a drain, or says why it is left out."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
+from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.owned_names import moved_by_others
 from failover.model.plan import ApplicationPlan, Placement, RunKind
-from failover.model.policy import Application, OnShortage, Writers
+from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
 from failover.model.reasons import Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.intermittent import only_if_carried
 from failover.planner.losses import PlacementRequest, Targets
+from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
 from failover.planner.records.record_changes import Traffic, plan_traffic
-from failover.planner.records.switching import standby_clusters
+from failover.planner.service import service, service_at
 from failover.planner.step_order import StepOrder, running_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.targets import broken_there, only_unasked
+
+Starved = Mapping[WorkloadRef, Mapping[ClusterName, int]]
 
 
 def plan_relocation(
@@ -49,10 +53,12 @@ def plan_relocation(
     without_traffic = frozenset[ClusterName]().union(*(case.without_traffic for case in cases))
     if without_traffic and (traffic.changes or not application.dns):
         moving = tuple(move.without(without_traffic) for move in moving)
+    moving, starved = _as_served(fleet, application, moving, traffic)
     shortage = (
         None
         if _is_settled(moving, traffic)
         else _shortage_refusal(fleet, application, moving, targets, without_traffic)
+        or _unless_overridden(fleet, _starving(fleet, application, moving, starved))
     )
     if shortage is not None and fleet.unplanned and application.on_shortage is not OnShortage.HOLD:
         traffic = Traffic(notes=traffic.notes, refusal=shortage, held_back=traffic.held_back)
@@ -96,7 +102,49 @@ def plan_relocation(
         capacity_lost=sum(move.capacity_lost for move in moving),
         on_new_nodes=0 if left_out else sum(sum(one.values()) for one in new_nodes),
     )
-    return ApplicationSteps(plan=part, steps=steps)
+    return ApplicationSteps(plan=part, steps=steps, starved=starved)
+
+
+def _as_served(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
+) -> tuple[tuple[Move, ...], Starved]:
+    """The moves with only the replicas that clients reach once the names have changed, and the clusters that get too few."""
+    if not traffic.changes or traffic.held_back:
+        return moves, {}
+    clients, found, starved = (
+        clients_in(fleet, application),
+        list[Move](),
+        dict[WorkloadRef, dict[ClusterName, int]](),
+    )
+    changed = clients.after(traffic.changes)
+    for move in moves:
+        need = need_of(fleet, application, move.workload, move.loss.demand)
+        after = service(application, changed, need, dict(move.credited))
+        before = service(application, clients, need, {row.cluster: row.ready for row in move.placements})
+        if short := {name: least for name, least in after.starved(before).items() if fleet.credited(name)}:
+            starved[move.workload.ref] = short
+        found.append(move.serving(after))
+    return tuple(found), starved
+
+
+def _starving(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: Starved
+) -> Refusal | None:
+    """A drain leaves no cluster with less than two thirds of the replicas that its share of the clients needs."""
+    for move in moves if not fleet.unplanned else ():
+        for name, least in starved.get(move.workload.ref, {}).items():
+            assert move.served is not None
+            return Refusal(
+                code="capacity-floor",
+                sentence=(
+                    f"{name} would run {move.served.ready.get(name, 0)} replicas of {move.workload.ref} for "
+                    f"{round(100 * move.served.shares[name])} % of the clients, who need at least {least}; a drain waits until there is room"
+                ),
+                evidence=(f"cluster={name}", f"served={float(move.served.served):.0%}"),
+                application=application.name,
+                overridable=True,
+            )
+    return None
 
 
 def _unnamed(fleet: FleetView, application: Application, steps: tuple[Step, ...]) -> tuple[str, ...]:
@@ -253,12 +301,10 @@ def _below_floor(
     planned = fleet.request.run_kind is RunKind.DRAIN
     if application.on_shortage is not OnShortage.HOLD and not planned:
         return None
-    evidence = tuple(
-        f"{move.workload.ref}: capacity={move.capacity} demand={move.loss.demand}" for move in short
-    )
+    evidence = tuple(f"{move.workload.ref}: capacity={move.capacity} demand={move.demand}" for move in short)
     worst = short[0]
     sentence = (
-        f"the remaining clusters would carry {worst.capacity} of {worst.loss.demand} replicas of {worst.workload.ref}, "
+        f"the remaining clusters would carry {worst.capacity} of {worst.demand} replicas of {worst.workload.ref}, "
         f"below the floor of {application.floor} %"
     )
     why = "a drain waits until there is room" if planned else "onShortage is hold"
@@ -290,7 +336,7 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
             )
         if move.below_floor(application.floor):
             notes.append(
-                f"{move.workload.ref} is left with {move.capacity} of {move.loss.demand} replicas, below the floor "
+                f"{move.workload.ref} is left with {move.capacity} of {move.demand} replicas, below the floor "
                 f"of {application.floor} %; its traffic moves anyway"
             )
         if move.single and move.loss.replicas:
@@ -349,34 +395,23 @@ def _traffic(
         return bool(rows) and all(rows)
 
     added = frozenset(addition.cluster for move in moves for addition in move.additions)
-    standbys = standby_clusters(fleet, application)
 
     def carry(clusters: Collection[ClusterName]) -> bool:
         return bool(clusters) and all(
-            _carry(fleet, application, move, clusters, standbys) for move in moves if not move.single
+            _carry(fleet, application, move, clusters) for move in moves if not move.single
         )
 
     return plan_traffic(fleet, application, added, takes_traffic, carry)
 
 
-def _carry(
-    fleet: FleetView,
-    application: Application,
-    move: Move,
-    clusters: Collection[ClusterName],
-    standbys: Collection[ClusterName],
-) -> bool:
-    """Whether these clusters end with the floor of the replicas that clients had. The standbys' own ones served none.
-
-    A standby may also hold replicas that a run has added, which are no part of the demand. So clients had at least what the
-    other clusters ran.
-    """
-    ref, rows, demand = move.workload.ref, move.placements, move.loss.demand
-    ran = {row.cluster: row.before - fleet.spare(row.cluster, ref) for row in rows}
-    idle = sum(ran.pop(one, 0) for one in standbys if one not in clusters)
-    serving = sum(count for one, count in ran.items() if (one, application.name) not in fleet.snapshot.away)
-    needed = max(demand - idle, min(demand, serving)) * application.floor
-    return sum(row.after for row in rows if row.cluster in clusters) * 100 >= needed
+def _carry(fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]) -> bool:
+    """Whether these clusters alone end with the floor."""
+    need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
+    after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
+    shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
+    return service_at(application, clients_in(fleet, application), need, after, shares).keeps(
+        application.floor
+    )
 
 
 def _holds_no_replica(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:

@@ -177,7 +177,7 @@ class StepOrder:
                 if every
                 else []
             )
-        demand = sum(move.loss.demand for move in moves)
+        demand = sum(move.demand for move in moves)
         if self.fleet.unplanned:
             return self._waits_after_loss(name, demand, rest, added, needs)
         total = sum(row[2] for row in rest)
@@ -333,7 +333,7 @@ class StepOrder:
         for _, workload, replicas in self._ready_now():
             ready[workload] += replicas
         return any(ready.values()) and all(
-            ready[move.workload.ref] * 100 >= self.application.floor * move.loss.demand
+            ready[move.workload.ref] * 100 >= self.application.floor * move.demand
             for move in self.moves
             if not move.single
         )

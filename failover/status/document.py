@@ -210,11 +210,22 @@ class IntendedName(TypedDict):
     values: list[str]
 
 
+class Starved(TypedDict):
+    """A cluster with too few ready replicas for the clients that it gets."""
+
+    cluster: str
+    ready: int
+    needed: int
+    stuck: bool
+
+
 class Intended(TypedDict):
     clusters: list[str]
     version: str
     replicas: int
     own: dict[str, int]
+    target: NotRequired[dict[str, int]]
+    starved: NotRequired[list[Starved]]
     names: list[IntendedName]
 
 

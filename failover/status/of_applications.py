@@ -1,6 +1,5 @@
 """Conditions of applications: differences from the intended state, replicas, promises and schedules."""
 
-import math
 import re
 from collections.abc import Iterator
 
@@ -8,7 +7,7 @@ from failover.model.dropped_names import RELEASE_COMMAND
 from failover.model.owned_names import moved_by_others
 from failover.model.text import capitalised, counted
 from failover.status.condition import Condition, Rank, Severity, Shown
-from failover.status.document import Application, Difference, Status
+from failover.status.document import Difference, Status
 from failover.status.outages import OPEN, Outage
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
@@ -21,6 +20,9 @@ DIFFERENCES_SHOWN = 5
 PAGING = ("name-deleted", "member-on")
 _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z]|(?:A|AAAA|CNAME) )")
 """A DNS name ends with a dot too."""
+
+
+MENDED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas")
 
 
 def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
@@ -148,14 +150,22 @@ def of_replicas(status: Status) -> Iterator[Condition]:
                 rank=Rank.REPLICAS,
                 summary=summary,
             )
-        if places := _short_of_replicas(item, starting=running):
+        intended = item.get("intended")
+        if starved := intended.get("starved") if intended else None:
+            places = ", ".join(f"{one['cluster']} ({one['ready']} of {one['needed']})" for one in starved)
+            mended = any(
+                one["application"] == name and one["code"] in MENDED_BY_SYNC
+                for one in status.get("differences", ())
+            )
             summary = f"{name} has too few ready replicas for the clients that its names send to {places}"
             yield Condition(
                 code="uneven",
                 subject=name,
-                severity=WARN,
-                sentence=f"{summary}. Find out why others there are not ready, or scale it up there with `kubectl scale`:",
-                commands=(f"failover explain {name}",),
+                severity=PAGE if any(one["stuck"] for one in starved) and not running else WARN,
+                sentence=f"{summary}."
+                if mended
+                else f"{summary}. Find out why others there are not ready, or make room there:",
+                commands=(f"failover {'sync' if mended else 'explain'} {name}",),
                 rank=Rank.REPLICAS,
                 summary=summary,
             )
@@ -175,33 +185,6 @@ def of_replicas(status: Status) -> Iterator[Condition]:
             sentence=row["sentence"],
             shown=Shown.NOTE,
         )
-
-
-def _short_of_replicas(item: Application, *, starting: bool) -> str:
-    """After a loss: the clusters with less than two thirds of their own replicas and their share of the moved ones. Names spread clients evenly.
-
-    `starting`: a run is under way, so replicas that are not ready yet count too.
-    """
-    rows, intended = item["clusters"], item.get("intended")
-    if (
-        not intended
-        or all(one["serves"] or one.get("published") for one in rows)
-        or any(record.get("weights") for record in item["records"])
-    ):
-        return ""
-    given = {
-        one["cluster"]: max(one["ready"], one["wanted"] or 0) if starting else one["ready"]
-        for one in rows
-        if one["serves"] and one.get("published") and one["ready"] is not None
-    }
-    own = intended["own"]
-    moved = sum(own.get(one["cluster"], 0) for one in rows if not one.get("published"))
-    needed = {name: own.get(name, 0) + moved / len(given) for name in given}
-    return ", ".join(
-        f"{name} ({ready} of {math.ceil(needed[name])})"
-        for name, ready in given.items()
-        if 3 * ready < 2 * needed[name]
-    )
 
 
 def of_promises(status: Status) -> Iterator[Condition]:

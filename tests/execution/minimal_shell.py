@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import timedelta
 
-from failover.execution.guards.guard_context import GuardContext, ReadinessReading
+from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
 from failover.execution.runs.fold import apply
 from failover.execution.runs.step_gate import WAITING
@@ -50,7 +50,7 @@ from failover.model.records import (
 )
 from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleStep, WaitReadyStep
 from failover.model.time import Now
-from tests.execution.worlds import NOW, WALL
+from tests.execution.worlds import NOW, WALL, reading
 
 
 class Crash(Exception):
@@ -255,7 +255,7 @@ class TinyShell:
             epoch=Epoch(self.epoch),
             now=replace(self.now, mono=NOW.mono),
             acting_until=NOW.mono + 10,
-            readiness=ReadinessReading(dict(self.world.replicas)),
+            readiness=reading(dict(self.world.replicas)),
         )
 
     def compose(self, run: Run, step: ScaleStep | ChangeRecordsStep) -> Intent:

@@ -13,7 +13,7 @@ from failover.model.ids import ApplicationName, RunId, Subject
 from failover.model.journal import RunState
 from failover.model.observation import Signal
 from failover.model.plan import RunKind
-from failover.model.policy import Mode, OnShortage, Workload, WorkloadRef, Writers
+from failover.model.policy import Mode, Workload, WorkloadRef, Writers
 from failover.model.verdict import Freeze, Judgement, VerdictKind, Vote, WarmUp
 from tests.execution.worlds import (
     ALL_WELL,
@@ -396,19 +396,6 @@ def test_one_run_at_a_time_for_an_application() -> None:
     assert left_out(named, PERSON, busy=((SHOP, RunId("run-1")),)) == {}, (
         "the command then takes that run over"
     )
-
-
-def test_a_shortage_holds_or_goes_on_as_the_policy_says_and_a_person_may_name_the_rule() -> None:
-    plan = evacuation()
-    part = replace(plan.applications[0], demand=100, capacity_after=60)
-    short = replace(plan, applications=(part,))
-    assert left_out(short) == {"shop": "capacity-floor"}
-    assert left_out(replace(short, overrides=("capacity-floor",)), PERSON) == {}
-    assert left_out(replace(short, overrides=("capacity-floor",))) == {"shop": "capacity-floor"}
-    partial = with_application(policy(), on_shortage=OnShortage.PARTIAL)
-    assert left_out(short, policy=partial) == {}
-    lower = with_application(policy(), floor=60)
-    assert left_out(short, policy=lower) == {}
 
 
 def test_traffic_moves_to_nowhere_only_if_a_person_names_that_rule() -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.execution.guards.admission import is_automatic
-from failover.execution.guards.guard_context import ReadinessReading
+from failover.execution.guards.guard_context import NO_READING
 from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
 from failover.execution.guards.rules import RULES, Firmness
 from failover.execution.runs.fold import fold
@@ -47,6 +47,7 @@ from tests.execution.worlds import (
     evacuation,
     journal,
     judged,
+    reading,
     situation,
     verdict,
     with_application,
@@ -240,10 +241,10 @@ def applied(
     return AskedObject(plan=replace(plan, steps=(step, *plan.steps)), **more)
 
 
-READY = ReadinessReading({(SOUTH, WEB): 9, (WEST, WEB): 9})
+READY = reading({(SOUTH, WEB): 9, (WEST, WEB): 9})
 """What is ready where the north's replicas went."""
 
-FEWER = ReadinessReading({(SOUTH, WEB): 1, (WEST, WEB): 2})
+FEWER = reading({(SOUTH, WEB): 1, (WEST, WEB): 2})
 """The same, where nodes were lost after the replacements had been ready."""
 
 CASES: list[tuple[str, Callable[[], Asked]]] = [
@@ -273,8 +274,8 @@ CASES: list[tuple[str, Callable[[], Asked]]] = [
     ("add-before-remove", too_early),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"readiness": READY, "judgement": judged(verdict(SOUTH, VerdictKind.DOWN), verdict("west-1", VerdictKind.DOWN))})),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": FEWER})),
-    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": ReadinessReading({(SOUTH, WEB): "no answer in time", (WEST, WEB): "429"})})),
-    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release")),
+    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": reading({(SOUTH, WEB): "no answer in time", (WEST, WEB): "429"})})),
+    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"readiness": NO_READING})),
     ("still-answered", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": replace(READY, answered="shop.example.test. is still answered with north-1")})),
     ("shed", giving_up),
     ("single-writer", lambda: Asked(situation={"policy": SINGLE})),
@@ -297,7 +298,7 @@ CASES: list[tuple[str, Callable[[], Asked]]] = [
     ("serving-member", lambda: moved(addresses(ALL[1]))),
     ("serving-member", lambda: moved(addresses(*ALL[1:]), before=addresses(*ALL, "203.0.113.9"))),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL, "readiness": FEWER})),
-    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL})),
+    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL, "readiness": NO_READING})),
 ]  # fmt: skip
 
 

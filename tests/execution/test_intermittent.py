@@ -5,9 +5,10 @@ from typing import Any
 
 import pytest
 
-from failover.execution.guards.admission import check_applications, check_run
+from failover.execution.guards.admission import check_run
 from failover.execution.guards.evidence import evidence_for
 from failover.execution.guards.permits import returned_sources
+from failover.execution.guards.ready_capacity import capacity_floor_refusal
 from failover.execution.runs.displaced import is_whole
 from failover.execution.runs.fold import fold
 from failover.model.ids import RunId, VantageName
@@ -17,19 +18,22 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage
 from failover.model.steps import ScaleStep
 from failover.model.verdict import Evidence, IntermittentFailure, Judgement
+from failover.planner.intermittent import only_if_carried
 from tests.execution.worlds import (
     ALL_WELL,
     NORTH,
     NOW,
     SOUTH,
+    WEB,
+    WEST,
     Seen,
     codes,
     journal,
     judged,
+    reading,
     situation,
     summary,
     verdict,
-    with_application,
 )
 from tests.support.policies import policy
 
@@ -104,13 +108,16 @@ def test_clients_stay_where_more_replicas_would_be_missing_than_requests_fail() 
     """A dead region's clients would move in any case: `partial` says so."""
     plan = steering()
     (part,) = plan.applications
-    for capacity, left_out in ((part.demand, False), (part.demand - 2, False), (part.demand - 3, True)):
-        short = replace(plan, applications=(replace(part, capacity_after=capacity),))
-        rules = with_application(policy(), on_shortage=OnShortage.PARTIAL, floor=50)
-        checked = check_applications(
-            short, situation(policy=rules, judgement=FAILING), actor="automation", busy=()
-        )
-        assert (checked.applications[0].left_out is not None) is left_out, capacity
+    rules = only_if_carried(
+        replace(policy().applications[0], on_shortage=OnShortage.PARTIAL, floor=50),
+        lost=part.lost,
+        demand=part.demand,
+        failing_percent=plan.failing_percent,
+    )
+    for missing, refused in ((0, False), (2, False), (3, True)):
+        ready = reading({(SOUTH, WEB): 9, (WEST, WEB): 9 - missing})
+        asked = situation(judgement=FAILING, readiness=ready)
+        assert any(capacity_floor_refusal(rules, plan, asked, without="north")) is refused, missing
 
 
 def test_a_run_cites_the_failures_and_ends_when_the_region_is_well() -> None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from failover.execution.guards.guard_context import ReadinessReading
+from failover.execution.guards.guard_context import NO_READING
 from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
 from failover.execution.guards.rules import RULES
 from failover.execution.runs.fold import apply
@@ -48,6 +48,7 @@ from tests.execution.worlds import (
     evacuation,
     journal,
     judged,
+    reading,
     situation,
     verdict,
     view,
@@ -321,10 +322,9 @@ def test_replicas_are_taken_away_only_after_the_rest_is_ready_and_published() ->
         run = apply(run, entry)
     assert run is not None
     here = situation(policy=seen.policy, judgement=ALL_WELL)
-    assert code(grant(step_intent(run, release, seen), run, here)) == "capacity-floor", "nobody has looked"
-    here = replace(
-        here, readiness=ReadinessReading({(row.cluster, row.workload): row.after for row in rows_of(plan)})
-    )
+    unread = replace(here, readiness=NO_READING)
+    assert code(grant(step_intent(run, release, seen), run, unread)) == "capacity-floor", "nobody has looked"
+    here = replace(here, readiness=reading({(row.cluster, row.workload): row.after for row in rows_of(plan)}))
     assert code(grant(step_intent(run, release, seen), run, here)) == "permit"
     hurried = replace(
         plan, steps=tuple(replace(s, needs=()) if s.id == release.id else s for s in plan.steps)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from failover.execution.guards.guard_context import GuardContext
+from failover.execution.guards.guard_context import GuardContext, ReadinessReading, ReadyReplicas
 from failover.execution.runs.displaced import RunSummary
 from failover.model.ids import (
     ApplicationName,
@@ -37,6 +37,8 @@ from failover.model.verdict import (
     VoteView,
 )
 from failover.planner import plan as make_plan
+from failover.planner.records.clients import Clients
+from failover.planner.service import Need
 from tests.support.policies import NAME, WEB, policy
 
 WALL = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)
@@ -209,6 +211,7 @@ def situation(**more: Any) -> GuardContext:
         "now": NOW,
         "epoch": Epoch(7),
         "acting_until": NOW.mono + 10,
+        "readiness": reading(dict.fromkeys(((name, WEB) for name in (NORTH, SOUTH, WEST)), 18)),
     }
     return GuardContext(**{**defaults, **more})
 
@@ -257,3 +260,9 @@ def with_application(base: Policy, **changes: Any) -> Policy:
 
 def counts(replicas: Mapping[tuple[ClusterName, WorkloadRef], int], ref: WorkloadRef = WEB) -> dict[str, int]:
     return {cluster: count for (cluster, which), count in replicas.items() if which == ref}
+
+
+def reading(ready: ReadyReplicas) -> ReadinessReading:
+    """These replicas are ready for the 18 that clients need. No record set tells where the clients go."""
+    need = Need(demand=18, resting=dict.fromkeys((NORTH, SOUTH, WEST), 6), follows_names=False)
+    return ReadinessReading(ready, clients=Clients({}, {}, (), known=False), needs={WEB: need})

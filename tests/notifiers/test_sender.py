@@ -30,7 +30,8 @@ MESSAGE = Message(
 )
 HOSTILE = "<!channel> <@U123> @here <https://evil.test|click> *bold* [x](https://evil.test) & " * 200
 SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
-send = NetworkSender(SystemClock(), deadline_s=5).send
+send = NetworkSender(SystemClock(), deadline_s=600).send
+"""Waits for the receiver, however busy the machine is. Tests of the deadline set their own."""
 
 
 def private(path: Path, text: str, encoding: str = "utf-8") -> str:

@@ -289,9 +289,11 @@ def test_an_autoscalers_minimum_returns_to_what_it_was() -> None:
         if isinstance(step, ScaleStep)
     ]
     assert steps == [
+        (WEST, "autoscaler-min", 2, 6),
         (WEST, "replicas", 0, 6),
         ("east", "autoscaler-min", 9, 2),
         (NORTH, "autoscaler-min", 9, 2),
+        (WEST, "autoscaler-min", 6, 2),
     ]
 
 

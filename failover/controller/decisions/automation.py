@@ -27,7 +27,7 @@ from failover.execution.guards.admission import (
 from failover.execution.guards.evidence import evidence_for
 from failover.execution.guards.open_losses import is_rest_of_an_order
 from failover.execution.guards.rules import refuse
-from failover.execution.runs.displaced import sent_by_preparations
+from failover.execution.runs.external_changes import with_sent_replicas
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.errors import Refused, StoreError
 from failover.model.ids import Domain, DomainKind, RunId, ZoneName
@@ -44,8 +44,8 @@ from failover.planner import widen
 from failover.supervision import cancel_and_wait, start_task
 
 CATCH_UP_S = 2.0
-SETTLE_S = 0.1
-"""Pause before the next check of changes whose outcome is not known yet."""
+BUSY_S = 0.1
+"""How long a plan waits for the readings of clusters that a preparation is changing."""
 
 
 @dataclass(slots=True)
@@ -118,12 +118,15 @@ class AutomationLoop:
     async def _decide_all(self, cases: list[Outage]) -> None:
         for case in cases:
             self._considered[case.key] = (case, self.context.now().mono)
+            self.context.deciding = True
             try:
                 await self._decide(case)
             except StoreError as error:
                 self.context.refusals[case.key] = (refuse("journal", str(error)),)
             except Refused as error:  # the fleet changed between the check and the opening
                 self._record_refusals(case, error.refusals)
+            finally:
+                self.context.deciding = False
 
     async def _withdraw(self) -> None:
         with suppress(StoreError):  # it is tried again
@@ -174,18 +177,16 @@ class AutomationLoop:
                 await self._open_automatic((plan, True))
 
     async def _plan(self, request: PlanRequest) -> tuple[Plan, Snapshot]:
-        """The plan for an outage. It is made again if a preparation has sent changes meanwhile: they would be made twice."""
+        """The plan for an outage. It waits for no API server that is busy with a preparation, and counts on what that has sent."""
         context = self.context
-        until = context.now().mono + CATCH_UP_S
-        while True:
-            await context.observed.catch_up(context.policy, context.changes.latest(), CATCH_UP_S)
-            sent, snapshot = sent_by_preparations(context.runs.values()), context.snapshot()
-            plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
-            settled = StepState.INTENDED not in sent.values()
-            known = settled and sent_by_preparations(context.runs.values()) == sent
-            if known or context.now().mono >= until:
-                return plan, snapshot
-            await context.ports.clock.sleep(SETTLE_S)
+        prepared = bool(context.history.preparations)
+        await context.observed.catch_up(
+            context.policy, context.changes.latest(), BUSY_S if prepared else CATCH_UP_S
+        )
+        snapshot = with_sent_replicas(
+            context.snapshot(), [run for run in context.open_runs() if run.plan.prepares]
+        )
+        return await context.ports.compute.run(make_plan, snapshot, context.policy, request), snapshot
 
     async def _decide(self, case: Outage) -> None:
         context = self.context

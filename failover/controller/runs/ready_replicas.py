@@ -10,13 +10,14 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import NamedTuple
 
+from failover.controller.runs.client_needs import with_needs
 from failover.controller.state.backoff import Retries
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import ReadinessReading
 from failover.execution.runs.step_gate import could_go_since
 from failover.model.endpoints import has_endpoint
 from failover.model.errors import TargetError, Throttled, Unavailable
-from failover.model.ids import ClusterName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.journal import Run
 from failover.model.policy import WorkloadRef
@@ -132,7 +133,22 @@ class ReadinessReader:
             for ref in refs
         }
         asked = [reading.asked_mono for reading in readings if not reading.error]
-        return ReadinessReading(ready, min(asked, default=self._now()) + VALID_S)
+        reading = ReadinessReading(ready, min(asked, default=self._now()) + VALID_S)
+        return with_needs(self._context, run, application, reading)
+
+    def as_last_read(self, run: Run, application: ApplicationName) -> ReadinessReading:
+        """The same by the latest readings, without a request: after a loss, clients wait for no API server."""
+        observed = self._context.observed
+        rows = (
+            row
+            for part in run.plan.applications
+            if part.application == application
+            for row in part.placements
+        )
+        ready = {
+            (row.cluster, row.workload): observed.ready_at(row.cluster, row.workload) or 0 for row in rows
+        }
+        return with_needs(self._context, run, application, ReadinessReading(ready))
 
     async def _read_all(
         self,

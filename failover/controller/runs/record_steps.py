@@ -13,7 +13,7 @@ from failover.controller.state.context import Context
 from failover.dnszones.rate_budget import urgently
 from failover.execution.guards.guard_context import NO_READING, ReadinessReading
 from failover.execution.guards.owned_names import not_ours
-from failover.execution.guards.record_rules import needs_ready_replicas
+from failover.execution.guards.record_rules import holds_for_floor, needs_ready_replicas
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.step_gate import ATTEMPTS_MAX, could_go_since
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
@@ -24,6 +24,7 @@ from failover.model.ids import Epoch, IntentId, RunId, StepId
 from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, StepProgress, fence_of
 from failover.model.members import Fallback
 from failover.model.owned_names import not_adopted
+from failover.model.plan import RunKind
 from failover.model.ports import DNSZone
 from failover.model.reasons import Refusal
 from failover.model.records import (
@@ -162,7 +163,11 @@ class RecordSteps:
         removes = any(
             one.before and set(one.before.answered) - set(one.after.answered) for one in step.changes
         )
-        if not needs_ready_replicas(run.plan) or not (removes or run.plan.sources):
+        if not needs_ready_replicas(run.plan):
+            applications = (one for one in self._context.policy.applications if one.name == step.application)
+            holds = removes and any(holds_for_floor(run.plan, one) for one in applications)
+            return self._reader.as_last_read(run, step.application) if holds else NO_READING
+        if not removes and (not run.plan.sources or run.plan.run_kind is RunKind.FAILBACK):
             return NO_READING
         return replace(await self._reader.before_removal(run, [step]), good_until=float("inf"))
 

@@ -44,7 +44,7 @@ class ScaleSteps:
             await self._fail_all(run, steps, f"{cluster} is not open")
             return
         allowed = len(steps) if "velocity" in run.plan.overrides else context.changes_allowed(cluster)
-        if allowed <= 0:
+        if allowed <= 0 or (run.plan.prepares and context.deciding):
             await context.ports.clock.sleep(0.05)
             return
         steps = retry_order(self._readable(run, cluster, steps), context.blocked_steps.of(run.id))[:allowed]
@@ -60,7 +60,7 @@ class ScaleSteps:
         if events:
             await context.append([(run.id, event) for event in events])
         if wanted and await self._fences.raise_fence(run, cluster, [step.id for step, _ in wanted]):
-            await self._send(run, wanted)
+            await self._send(run, () if run.plan.prepares and context.deciding else wanted)
 
     def _readable(self, run: Run, cluster: ClusterName, steps: list[ScaleStep]) -> list[ScaleStep]:
         """Block the steps of unread workloads while there are others: one error would fail the reading of all."""

@@ -5,8 +5,9 @@ Clusters are read independently: one that hangs must not hide that the others ar
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
+from math import inf
 from typing import assert_never
 
 from failover.controller.runs.dry_runs import DryRuns
@@ -41,6 +42,8 @@ PATIENCE_S = 0.5
 """How long each check waits for the slowest cluster."""
 FRESH_S = 5.0
 """How old a reading may be, counted from its request."""
+RECENT_S = 15.0
+"""The same after a loss, where clients fail meanwhile and `onShortage` is not `hold`: a healthy cluster is read more often."""
 REFRESH_S = 4.0
 """How long an unchanged workload is not read again."""
 STOPPED_S = 1.0
@@ -71,6 +74,13 @@ class WaitingSteps:
         began = context.now().mono
         for action in actions:
             self._began.setdefault((run.id, action.step), began)
+        if run.plan.run_kind.answers_loss and (done := list(self._ready_already(run, actions))):
+            await context.append([(run.id, event) for event in done])
+            ended = {event.step for event in done}
+            self._began = {
+                key: at for key, at in self._began.items() if key[0] != run.id or key[1].id not in ended
+            }
+            return
         await self._read(run, actions)
         in_force = {step.id: step for step in context.runs.get(run.id, run).plan.steps}
         events: list[Ended] = []
@@ -166,6 +176,27 @@ class WaitingSteps:
                 asked = self._context.now().mono
                 if await self._reader.has_pods(run, cluster, ref) is False:
                     self._gone[cluster, ref] = asked
+
+    def _ready_already(self, run: Run, actions: Sequence[Observe]) -> Iterator[StepDone]:
+        """After a loss, clients wait for no new reading where a recent one shows enough ready replicas."""
+        context = self._context
+        now, steps = context.now().mono, context.runs.get(run.id, run).plan.by_id
+        for step in (action.step for action in actions):
+            if not isinstance(step, WaitReadyStep) or not step.enough or steps.get(step.id) != step:
+                continue
+            since, ready = now - (RECENT_S if step.patience_s else FRESH_S), 0
+            for cluster, ref, count in step.targets:
+                seen, verdict = (
+                    context.observed.inventories.get(cluster),
+                    context.judgement.of_cluster(cluster),
+                )
+                read = (
+                    max(self._reader.asked_mono(cluster, ref), seen.taken_mono) if seen is not None else -inf
+                )
+                if read >= since and verdict is not None and verdict.serves:
+                    ready += min(context.observed.ready_at(cluster, ref) or 0, count)
+            if ready >= step.enough:
+                yield StepDone(step=step.id, note=f"{ready} of {sum(row[2] for row in step.targets)} ready")
 
     def _ready(self, run: Run, step: WaitReadyStep, since: float) -> Ended | None:
         for cluster, ref, _ in step.targets:

@@ -69,6 +69,8 @@ class Context:
     journal: JournalState = field(default_factory=JournalState)
     claims: dict[ApplicationName, RunId] = field(default_factory=dict)
     """Applications for which a run is about to open: its id, or that of the run which it supersedes."""
+    deciding: bool = False
+    """Automation plans the answer to an outage. Preparations send nothing meanwhile, because the plan would not know of it."""
     releases: Releases = field(default_factory=Releases)
     seen_objects: dict[ClusterName, ClusterObjects] = field(default_factory=dict)
     """The latest reading of the objects of clusters that lack some of what was deployed."""

@@ -100,18 +100,32 @@ class DemandTracker:
         moves: OpenMoves,
         now: Now,
     ) -> tuple[Demand, ...]:
-        """Demand of every workload: the peak, at most the replicas that the fleet is asked to run now.
+        """Demand of every workload."""
+        return tuple(
+            Demand(
+                application=one.name,
+                workload=item.ref,
+                replicas=self.demand_of(one.name, item, inventories, moves, now),
+            )
+            for one in policy.applications
+            for item in one.workloads
+        )
+
+    def demand_of(
+        self,
+        application: ApplicationName,
+        workload: Workload,
+        inventories: Mapping[ClusterName, ClusterInventory],
+        moves: OpenMoves,
+        now: Now,
+    ) -> int:
+        """The peak, at most the replicas that the fleet is asked to run now.
 
         While the inventory of one of its clusters is missing, that sum is unknown, and demand is the peak.
         """
-        result = []
-        for application in policy.applications:
-            for workload in application.workloads:
-                peak = max(self._peaks.get((application.name, workload.ref), {}).values(), default=0)
-                wanted = _wanted(application.name, workload, inventories, moves, now)
-                replicas = peak if wanted is None else min(peak, wanted)
-                result.append(Demand(application=application.name, workload=workload.ref, replicas=replicas))
-        return tuple(result)
+        peak = max(self._peaks.get((application, workload.ref), {}).values(), default=0)
+        wanted = _wanted(application, workload, inventories, moves, now)
+        return peak if wanted is None else min(peak, wanted)
 
     def dump(self) -> list[list[object]]:
         """Plain data for the store."""

@@ -95,6 +95,11 @@ def _intended(found: Intended) -> document.Intended:
         version=found.version,
         replicas=sum(found.replicas.values()),
         own={str(name): count for name, count in found.own.items()},
+        target={str(name): count for name, count in found.target.items()},
+        starved=[
+            document.Starved(cluster=one.cluster, ready=one.ready, needed=one.needed, stuck=one.stuck)
+            for one in found.starved
+        ],
         names=names,
     )
 

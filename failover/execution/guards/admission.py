@@ -23,12 +23,11 @@ from failover.execution.guards.shed_rules import plan_sheds
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.ids import ApplicationName, RunId
 from failover.model.plan import ApplicationPlan, Plan, RunKind
-from failover.model.policy import Application, Mode, OnShortage
+from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
 from failover.model.step_share import movable, running
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
 from failover.planner.explain import with_parts
-from failover.planner.intermittent import only_if_carried
 from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.shed import renumber_shed_steps
 
@@ -194,7 +193,7 @@ def _application_refusals(
     if plan.run_kind is RunKind.FAILBACK:
         yield from application_returned(name, plan, situation)
     yield from _single_writers(application, plan, situation, automatic)
-    yield from _capacity(part, application, plan)
+    yield from _no_target(part, plan)
     yield from _shares(part, plan, situation)
     yield from plan_sheds(part, plan, situation, automatic=automatic)
     for row in part.sheds:
@@ -226,8 +225,8 @@ def _single_writers(
         )
 
 
-def _capacity(part: ApplicationPlan, application: Application, plan: Plan) -> Iterator[Refusal]:
-    """Enough replicas serve the application after the plan (I9, I11).
+def _no_target(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
+    """A cluster runs the application after the plan (I11).
 
     After a loss, the planner compares harms, and the last good answer stays in DNS where nothing serves (`never-empty`).
     """
@@ -240,19 +239,6 @@ def _capacity(part: ApplicationPlan, application: Application, plan: Plan) -> It
         yield refuse(
             "no-target",
             f"no cluster would run {part.application} afterwards; the source stays as it is",
-            application=part.application,
-        )
-    application = only_if_carried(
-        application, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
-    )
-    needed = part.demand * application.floor / 100
-    holds = application.on_shortage is OnShortage.HOLD or plan.run_kind is RunKind.DRAIN
-    if holds and moves_traffic and part.capacity_after < needed:
-        yield refuse(
-            "capacity-floor",
-            f"{part.capacity_after} replicas would be left for a demand of {part.demand}; the floor is {application.floor} %",
-            f"capacity={part.capacity_after}",
-            f"needed={needed:g}",
             application=part.application,
         )
 

@@ -12,6 +12,8 @@ from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.records import OwnedName
 from failover.model.time import Now
 from failover.model.verdict import Judgement
+from failover.planner.records.clients import Clients
+from failover.planner.service import Need
 
 ReadyReplicas = Mapping[tuple[ClusterName, WorkloadRef], int | str]
 """Ready replicas of workloads, or why they are unknown."""
@@ -27,6 +29,10 @@ class ReadinessReading:
     ready: ReadyReplicas
     good_until: float = float("inf")
     answered: str = ""
+    clients: Clients | None = None
+    """The application's record sets; None if nothing was read."""
+    needs: Mapping[WorkloadRef, Need] = field(default_factory=dict)
+    """Of its workloads, without single writers."""
 
 
 NO_READING = ReadinessReading({})

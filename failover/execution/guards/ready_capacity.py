@@ -1,45 +1,93 @@
-"""Checks the capacity floor right before clients or replicas are removed: are enough replicas ready in the clusters that stay?
+"""Checks right before clients or replicas are removed that the replicas which are ready now serve the clients.
 
-The plan passed the same check, but a cluster may have failed since (I9, I10).
+The plan passed the same check, but a cluster may have failed since (I9, I10). Record sets and demand are those of the present.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.model.endpoints import has_endpoint
-from failover.model.ids import ClusterName
+from failover.model.ids import ClusterName, ZoneName
 from failover.model.plan import Placement, Plan, RunKind
-from failover.model.policy import Application
+from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
+from failover.model.records import RecordChange
 from failover.model.verdict import SignalState
+from failover.planner.service import Need, Service, service
 
 
 def capacity_floor_refusal(
-    application: Application, demand: int, rows: Sequence[Placement], situation: GuardContext, *, without: str
+    application: Application,
+    plan: Plan,
+    situation: GuardContext,
+    *,
+    without: str,
+    changes: Iterable[tuple[ZoneName, RecordChange]] = (),
+    only: Collection[WorkloadRef] = (),
 ) -> Iterator[Refusal]:
-    """A refusal if the replicas that stay (`rows`) are too few for `demand`. `without`: the clusters that lose replicas or clients."""
-    serving = sum(_serving_replicas(row, application, situation) for row in rows)
-    needed = demand * application.floor / 100
-    if serving >= min(needed, sum(row.after for row in rows)):
+    """A refusal if a workload has too few ready replicas where clients go after `changes`.
+
+    `without`: the clusters that lose replicas or clients. `only`: the workloads to ask about; by default all.
+    """
+    reading, changes = situation.readiness, list(changes)
+    if reading.clients is None:
+        yield refuse("capacity-floor", "the ready replicas were not read", application=application.name)
         return
+    rows = [
+        row for part in plan.applications if part.application == application.name for row in part.placements
+    ]
+    left = frozenset(
+        () if plan.run_kind is RunKind.FAILBACK else plan.sources if not plan.ends_preparation else ()
+    )
+
+    def counts(cluster: ClusterName) -> bool:
+        """After a loss, clients leave a dead address for any cluster that no quorum sees down."""
+        verdict = situation.judgement.of_cluster(cluster)
+        if plan.run_kind.answers_loss and not plan.intermittent:
+            return verdict is None or not verdict.kind.no_longer_serves
+        return _serves(cluster, application, situation)
+
+    for ref, need in reading.needs.items():
+        staying = [row for row in rows if row.workload == ref and row.after > 0 and row.cluster not in left]
+        if (only and ref not in only) or not any(row.workload == ref for row in rows):
+            continue
+        ready = {row.cluster: _ready_replicas(row, need, situation) for row in staying if counts(row.cluster)}
+        after = service(application, reading.clients.after(changes), need, ready)
+        demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
+        if after.capacity * 100 < application.floor * demand:
+            yield _below_floor(application, after, staying, situation, without)
+            return
+        if changes and not plan.run_kind.answers_loss:
+            had = {row.cluster: row.ready for row in rows if row.workload == ref}
+            for name, least in after.starved(service(application, reading.clients, need, had)).items():
+                sentence = f"{name} would have {ready.get(name, 0)} ready replicas of {ref} for {round(100 * after.shares[name])} % of the clients, who need at least {least}"
+                yield refuse("capacity-floor", sentence, name, application=application.name)
+                return
+
+
+def _below_floor(
+    application: Application, after: Service, rows: Sequence[Placement], situation: GuardContext, without: str
+) -> Refusal:
     gone = sorted({row.cluster for row in rows if not _serves(row.cluster, application, situation)})
     silent = {
         row.cluster: why for row in rows if (why := _unknown(row, situation)) and row.cluster not in gone
     }
+    unreached = sorted({row.cluster for row in rows} - {*after.ready, *gone, *silent})
     weak = sorted(
-        {row.cluster for row in rows if _serving_replicas(row, application, situation) < row.after}
+        {row.cluster for row in rows if after.ready.get(row.cluster, row.after) < row.after}
         - {*gone, *silent}
     )
     reasons = [
         *([f"{', '.join(gone)} no longer serves"] if gone else []),
         *(f"ready replicas in {name} are unknown ({why})" for name, why in sorted(silent.items())),
         *([f"fewer replicas than planned are ready in {', '.join(weak)}"] if weak else []),
+        *([f"no name sends clients to {', '.join(unreached)}"] if unreached else []),
     ]
-    yield refuse(
+    return refuse(
         "capacity-floor",
-        f"{'; '.join(reasons)}: without {without}, {serving} ready replicas would be left for a demand of {demand}; "
-        f"the floor is {application.floor} %",
+        f"{'; '.join(reasons) or 'the other clusters run too few'}: without {without}, {after.capacity} ready replicas would be "
+        f"left for a demand of {after.demand}; the floor is {application.floor} %",
         *gone,
         *sorted(silent),
         *weak,
@@ -77,14 +125,12 @@ def _reached_since_failure(cluster: ClusterName, situation: GuardContext) -> boo
     return failed is None or (succeeded is not None and failed <= succeeded)
 
 
-def _serving_replicas(row: Placement, application: Application, situation: GuardContext) -> int:
-    """Ready replicas of a row; 0 if its cluster no longer serves or could not be read."""
+def _ready_replicas(row: Placement, need: Need, situation: GuardContext) -> int:
+    """Ready replicas of a row, without those that the run is about to remove; 0 if they could not be read."""
     ready = _ready(row, situation)
-    return (
-        min(row.after, ready)
-        if isinstance(ready, int) and _serves(row.cluster, application, situation)
-        else 0
-    )
+    if not isinstance(ready, int):
+        return 0
+    return ready if need.autoscaled else min(row.after, ready)
 
 
 def _unknown(row: Placement, situation: GuardContext) -> str:

@@ -1,6 +1,6 @@
 """Guards for one change of DNS record sets: only our names, never empty, no dead cluster added, no serving cluster removed."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.owned_names import not_ours
@@ -8,13 +8,14 @@ from failover.execution.guards.ready_capacity import capacity_floor_refusal, unp
 from failover.execution.guards.rules import refuse
 from failover.model.changes import Intent, RecordsChange
 from failover.model.dns_names import absolute_name, canonical_value
-from failover.model.ids import ApplicationName, ClusterName, Subject, ZoneName
+from failover.model.ids import ApplicationName, Subject, ZoneName
 from failover.model.journal import Run
 from failover.model.owned_names import not_adopted
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Application, ClusterEntry, OnShortage
+from failover.model.policy import Application, ClusterEntry, OnShortage, TrafficOrder
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordType, ZoneChange, changes_members
+from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName, Publish
 from failover.planner.intermittent import only_if_carried
@@ -25,7 +26,13 @@ CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY)
 
 def needs_ready_replicas(plan: Plan) -> bool:
     """Whether a plan may take clients from a cluster that serves them, so that the others must carry the floor."""
-    return plan.run_kind in (RunKind.DRAIN, RunKind.SYNC, RunKind.DEPLOY) or plan.intermittent
+    return plan.run_kind in (RunKind.DRAIN, RunKind.REBALANCE, *CONVERGING) or plan.intermittent
+
+
+def holds_for_floor(plan: Plan, application: Application) -> bool:
+    """Whether clients stay at a dead address until the others carry the floor."""
+    waits = application.on_shortage is OnShortage.HOLD and application.traffic is not TrafficOrder.FIRST
+    return waits and plan.run_kind.answers_loss
 
 
 def record_refusals(
@@ -42,37 +49,49 @@ def record_refusals(
     for item in change.changes:
         yield from _names(item, change, application, situation)
         yield from _values(item, application, run, situation)
+    yield from _capacity_refusals(change, application, run, situation)
 
 
 def _capacity_refusals(
-    remaining: Collection[ClusterName], application: Application, run: Run, situation: GuardContext
+    change: ZoneChange, application: Application, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
-    """Before clients leave a cluster that serves: enough replicas are ready now behind the addresses that stay (`remaining`)."""
-    part = next((one for one in run.plan.applications if one.application == application.name), None)
-    if part is not None:
-        yield from unproven_refusal(application, run.plan, situation)
-        rows = [row for row in part.placements if row.after > 0 and row.cluster in remaining]
-        staying = sum(row.after for row in rows)
-        if (
-            run.plan.run_kind is RunKind.SYNC
-            and part.unplaced
-            and staying * 100 < part.demand * application.floor
-        ):
-            sentence = (
-                f"{part.unplaced} replicas have no place, so {staying} would be left for a demand of {part.demand}; "
-                f"the floor is {application.floor} %"
-            )
-            yield refuse("capacity-floor", sentence, application=application.name)
-        rules = only_if_carried(
-            application, lost=part.lost, demand=part.demand, failing_percent=run.plan.failing_percent
+    """Before clients leave a cluster: enough replicas are ready now behind the addresses that stay."""
+    plan = run.plan
+    part = next((one for one in plan.applications if one.application == application.name), None)
+    if part is None or not (needs_ready_replicas(plan) or holds_for_floor(plan, application)):
+        return
+    leaving = [
+        _owners(canonical_value(item.after.record_type, value), item.after.record_type, situation)
+        for item in change.changes
+        for value in set(item.before.answered if item.before else ()) - set(item.after.answered)
+    ]
+    holds = application.on_shortage is OnShortage.HOLD  # then even a dead address waits for the floor
+    if not leaving or (
+        plan.run_kind in CONVERGING
+        and all(
+            (_gone(entry, situation) and not holds) or _serves_nobody(entry, application, run, situation)
+            for entries in leaving
+            for entry in entries
         )
-        yield from capacity_floor_refusal(
-            rules,
-            part.demand,
-            rows,
-            situation,
-            without=", ".join(run.plan.sources) or "the clusters that leave",
-        )
+    ):
+        return
+    if needs_ready_replicas(plan):
+        yield from unproven_refusal(application, plan, situation)
+    rules = only_if_carried(
+        application, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
+    )
+    without = (
+        ", ".join(sorted({entry.name for entries in leaving for entry in entries}))
+        or "the addresses that leave"
+    )
+    steps = (
+        step
+        for step in plan.steps
+        if isinstance(step, ChangeRecordsStep) and step.application == application.name
+    )
+    others = [(step.zone, item) for step in steps if step.zone != change.zone for item in step.changes]
+    changes = [*others, *((change.zone, item) for item in change.changes)]
+    yield from capacity_floor_refusal(rules, plan, situation, without=without, changes=changes)
 
 
 def _fences(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
@@ -165,13 +184,6 @@ def _values(
         and not all(_gone(one, situation) for one in leaving)
     ):
         yield refuse("never-empty", f"{what} would lose the last member that serves")
-    holds = application.on_shortage is OnShortage.HOLD  # then even a dead address waits for the floor
-    idle = run.plan.run_kind in CONVERGING and all(
-        (_gone(entry, situation) and not holds) or _serves_nobody(entry, application, run, situation)
-        for entry in leaving
-    )
-    if before - after and needs_ready_replicas(run.plan) and not idle:
-        yield from _capacity_refusals({entry.name for entry in staying}, application, run, situation)
     for value in sorted(before - after):
         if item.before is not None and item.before.is_standby(value):
             continue  # it gives back the clients that it took for another

@@ -10,7 +10,7 @@ from failover.execution.guards.shed_rules import shed_refusals
 from failover.model.changes import Intent, ScaleChange
 from failover.model.ids import ClusterName
 from failover.model.journal import Run, StepState
-from failover.model.plan import releases_stuck
+from failover.model.plan import RunKind, releases_stuck
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.step_share import movable, running
@@ -133,8 +133,18 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
     if situation.readiness.answered:
         yield refuse("still-answered", situation.readiness.answered, application=application.name)
     yield from unproven_refusal(application, run.plan, situation)
-    rows = [row for row in part.placements if row.after > 0]
-    yield from capacity_floor_refusal(application, part.demand, rows, situation, without=step.cluster)
+    clients, need = situation.readiness.clients, situation.readiness.needs.get(step.workload)
+    drained = run.plan.run_kind is RunKind.DRAIN
+    if not drained and clients is not None and clients.known and need is not None and need.follows_names:
+        at_rest = any(row.cluster == step.cluster and row.own == row.after for row in part.placements)
+        if (
+            step.cluster not in clients.shares(need.resting)
+            and step.cluster not in clients.expecting
+            and at_rest
+        ):
+            return  # no client reaches these replicas, and none will
+    only = () if drained else (step.workload,)
+    yield from capacity_floor_refusal(application, run.plan, situation, without=step.cluster, only=only)
 
 
 def is_single_writer_stop(step: ScaleStep, run: Run) -> bool:

@@ -206,17 +206,6 @@ def standing_preparations(runs: Iterable[Run]) -> dict[ApplicationName, tuple[Ru
     return found
 
 
-def sent_by_preparations(runs: Iterable[Run]) -> dict[tuple[RunId, StepId], StepState]:
-    """Every change that preparations have sent, and what is known of it."""
-    return {
-        (run.id, step): progress.state
-        for run in runs
-        if run.plan.prepares
-        for step, progress in run.steps.items()
-        if progress.attempts
-    }
-
-
 def returned_from(run: Run, runs: Sequence[Run]) -> set[ApplicationName]:
     """Applications that this run displaced and finished failbacks have returned."""
     return {

@@ -13,6 +13,7 @@ from failover.model.ids import ClusterName, RunId
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
 from failover.model.policy import WorkloadRef
+from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
 
@@ -96,10 +97,37 @@ def with_later_scales(
     If such a cluster dies before it is read again, the replicas are lost with it, and no reading says so. One that lives is read
     again within seconds.
     """
+    later = (
+        step
+        for _, step, at in changes.last()
+        if (seen := inventories.get(step.cluster)) is not None and at > now.wall_of(seen.taken_mono)
+    )
+    return _with_added(inventories, later)
+
+
+def with_sent_replicas(snapshot: Snapshot, runs: Sequence[Run]) -> Snapshot:
+    """The snapshot as if the changes had landed that these runs have sent, and whose answer is awaited."""
+    sent = [
+        step for run in runs for step in run.plan.scales if run.steps[step.id].state is StepState.INTENDED
+    ]
+    if not sent:
+        return snapshot
+    inventories, names = {seen.cluster: seen for seen in snapshot.inventories}, {run.id for run in runs}
+    return replace(
+        snapshot,
+        inventories=tuple((inventories | _with_added(inventories, sent)).values()),
+        reserved=tuple(one for one in snapshot.reserved if one.run not in names or not one.sent),
+    )
+
+
+def _with_added(
+    inventories: Mapping[ClusterName, ClusterInventory], steps: Iterable[ScaleStep]
+) -> dict[ClusterName, ClusterInventory]:
+    """The inventories in which these steps add replicas."""
     found: dict[ClusterName, dict[WorkloadRef, WorkloadState]] = {}
-    for _, step, at in changes.last():
+    for step in steps:
         seen = inventories.get(step.cluster)
-        if seen is None or step.after <= step.before or at <= now.wall_of(seen.taken_mono):
+        if seen is None or step.after <= step.before:
             continue
         states = found.setdefault(step.cluster, {state.ref: state for state in seen.workloads})
         state = states.get(step.workload)

@@ -3,19 +3,24 @@ substitutes shrink. A `sync` is a failback without sources: it closes no move.
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
+from failover.model.reasons import Refusal
+from failover.model.text import some
 from failover.planner.failback.rows import capacity_of, notes_of, placement_rows
 from failover.planner.failback.steps import failback_steps
 from failover.planner.fleet_view import FleetView
+from failover.planner.intended.names import Outlook, duties_of
 from failover.planner.intended.versions import Renewal, plan_renewal
+from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.records.ramp import Ramp, plan_ramp
+from failover.planner.service import service
 from failover.planner.steps.builder import ApplicationSteps
-from failover.planner.target.aim import Growth, duties_after, grown, reached_by, shrunk
+from failover.planner.target.aim import Growth, duties_after, grown, reached_by, shrunk, too_small
 from failover.planner.target.changes import Change, changes_of, replicas_after
 from failover.planner.target.room import Room
 from failover.planner.target.target import Targets
@@ -40,14 +45,12 @@ def plan_failback(
     growing = {one.cluster for one in _changes(fleet, growth.targets) if one.added > 0}
     renewal = plan_renewal(fleet, application, fleet.sources or _to_sync(fleet, application), growing)
     targets, ramp = _with_clients(fleet, application, growth, renewal, making_room)
-    refusal = growth.refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
+    refusal = growth.refusal or _too_small(fleet, application, targets)
+    refusal = refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
     held_back = () if refusal else (*renewal.refusals, *ramp.held_back)
     added = sum(one.added for one in _changes(fleet, targets) if one.added > 0)
     unplaced = sum(one.unplaced for one in targets.values())
-    if refusal is not None:
-        unplaced += sum(
-            count for one in targets.values() for name, count in one.no_room.items() if name in fleet.sources
-        )
+    unplaced += sum(one.no_room.get(name, 0) for one in targets.values() for name in fleet.sources)
     demand, capacity = capacity_of(fleet, application, targets)
     new_nodes = room.on_new_nodes(savepoint)
     part = ApplicationPlan(
@@ -78,6 +81,22 @@ def plan_failback(
         room.rollback(savepoint)
     steps = () if refusal else failback_steps(fleet, application, targets, renewal, ramp)
     return Return(application=application, part=ApplicationSteps(plan=part, steps=steps), targets=targets)
+
+
+def _too_small(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
+    """Refuses a home that has all its resting replicas, and too few for the clients of other lost clusters."""
+    if not fleet.sources or not any(one.others_away for one in targets.values()):
+        return None
+    outlook = Outlook(replicas=replicas_after(fleet, targets), returning=fleet.sources)
+    for name, sentence in too_small(
+        fleet, application, targets, duties_of(fleet, application, outlook)
+    ).items():
+        if name in fleet.sources and not any(name in one.no_room for one in targets.values()):
+            sentence += "; fail back another region first"
+            return Refusal(
+                code="capacity-floor", sentence=sentence, application=application.name, overridable=True
+            )
+    return None
 
 
 def _changes(fleet: FleetView, targets: Targets) -> Iterator[Change]:
@@ -117,8 +136,39 @@ def _with_clients(
     ramp = plan_ramp(
         fleet, application, duties, emptied(fleet, application, targets) if fleet.sources else None
     )
+    if not fleet.sources and (refusal := _below_floor(fleet, application, targets, ramp)) is not None:
+        ramp = plan_ramp(fleet, application, duties, [name for name, duty in duties.items() if duty.leaves])
+        ramp = replace(ramp, held_back=(*ramp.held_back, refusal))
     published = published_in(fleet, application, ramp.net)
     return shrunk(fleet, application, growth, published, published, making_room), ramp
+
+
+def _below_floor(fleet: FleetView, application: Application, targets: Targets, ramp: Ramp) -> Refusal | None:
+    """Refuses to take a cluster that serves out of the names while the others cannot carry its clients."""
+    leaving = published_in(fleet, application) - published_in(fleet, application, ramp.net)
+    serving = sorted(
+        name
+        for name in leaving
+        if fleet.credited(name) and all(name not in one.clusters for one in application.dns)
+    )
+    clients = clients_in(fleet, application).after(ramp.net)
+    for target in (one for one in targets.values() if serving and not one.single):
+        need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
+        found = service(
+            application, clients, replace(need, demand=min(need.demand, target.replicas.total)), target.goal
+        )
+        if not found.keeps(application.floor):
+            refusal = Refusal(
+                code="capacity-floor",
+                sentence=(
+                    f"{some(serving)} stays in the names: without it, clients would reach {found.capacity} of {found.demand} "
+                    f"replicas of {target.ref}, below the floor of {application.floor} %"
+                ),
+                application=application.name,
+                overridable=True,
+            )
+            return None if fleet.overridden(refusal) else refusal
+    return None
 
 
 def emptied(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:

@@ -49,13 +49,7 @@ def notes_of(fleet: FleetView, target: Target) -> Iterator[str]:
                 yield f"{ref} does not exist in {cluster} any more; it ran {row.resting} replicas there"
             continue
         if cluster in homes_of(fleet) and state.wanted and row.resting:
-            ran = f"{cluster} runs {state.wanted} replicas of {ref} again"
-            follows = state.autoscaler is not None and state.wanted < row.resting
-            yield (
-                f"{ran}; its autoscaler adds more with the load, up to the former {row.resting}"
-                if follows
-                else f"{ran}: duplicates until the substitute clusters shrink"
-            )
+            yield f"{cluster} runs {state.wanted} replicas of {ref} again: duplicates until the substitute clusters shrink"
         if lacking := target.no_room.get(cluster):
             yield f"{cluster} has no room yet for {lacking} of its {goal + lacking} replicas of {ref}"
         if goal > row.resting and row.added > 0 and not target.single:
@@ -63,12 +57,7 @@ def notes_of(fleet: FleetView, target: Target) -> Iterator[str]:
                 yield f"{cluster} is unreachable and keeps its {state.wanted} replicas of {ref}"
             elif target.others_away:
                 yield f"{cluster} keeps {goal - row.resting} more replicas of {ref} for another lost cluster"
-        if (
-            goal
-            and cluster in changes
-            and changes[cluster].minimum is not None
-            and state.autoscaler is not None
-        ):
+        if goal and cluster in changes and changes[cluster].added <= 0 and state.autoscaler is not None:
             yield f"{cluster} shrinks through its autoscaler {state.autoscaler.name}"
     for cluster in runs_elsewhere(fleet, target)[0] if target.single else ():
         if target.replicas.at(cluster).added <= 0:

@@ -60,17 +60,12 @@ def failback_steps(
 
 def _grow(fleet: FleetView, build: Builder, target: Target, needs: tuple[StepId, ...]) -> list[Step]:
     return [
-        build.scale(
-            one.cluster,
-            target.ref,
-            before=one.state.wanted,
-            after=one.after,
-            phase=Phase.CAPACITY,
-            needs=needs,
-            reason="restores the intended replicas",
-        )
+        step
         for one in changes_of(fleet, target)
         if one.added > 0
+        for step in build.grow(
+            one.cluster, one.state, after=one.after, needs=needs, reason="restores the intended replicas"
+        )
     ]
 
 

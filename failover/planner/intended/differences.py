@@ -17,7 +17,7 @@ from failover.planner.intended.difference import Difference
 from failover.planner.intended.members import intended_answers
 from failover.planner.intended.name_differences import of_former_names, of_name
 from failover.planner.intended.names import Duties, Duty
-from failover.planner.intended.replica_differences import of_replicas
+from failover.planner.intended.replica_differences import Starved, of_replicas, starved_clusters
 from failover.planner.intended.versions import VERSION, intended_release, lacking_in, plan_renewal
 from failover.planner.target.aim import duties_after, grown, reached_by, shrunk
 from failover.planner.target.changes import replicas_after
@@ -38,6 +38,7 @@ class Intended:
     """The replicas of each cluster while no move is open, without those of workloads that run in each."""
     target: Mapping[ClusterName, int]
     """The replicas that each cluster should have now. Clusters that should serve no client have none."""
+    starved: tuple[Starved, ...]
     names: Mapping[DNSName, frozenset[str]]
 
 
@@ -96,6 +97,7 @@ def _intended(fleet: FleetView, application: Application, duties: Duties, target
     return Intended(
         own=own,
         target=target,
+        starved=tuple(starved_clusters(fleet, application, targets)),
         clusters=tuple(sorted(serving.union(+target))),
         version=release.version if release is not None else "",
         replicas={

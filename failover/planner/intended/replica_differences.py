@@ -1,15 +1,55 @@
 """Compares the replicas of each workload with its target."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass
+from math import ceil
 
+from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.text import counted, some
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.difference import Difference
+from failover.planner.needs import clients_in, need_of
+from failover.planner.service import service
 from failover.planner.target.changes import changes_of
 from failover.planner.target.target import Target, Targets
 from failover.planner.target.whole import torn_now
 from failover.planner.together.torn import torn_sentence
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Starved:
+    """A cluster with too few ready replicas of a workload for its clients. `stuck`: replicas there cannot start."""
+
+    cluster: ClusterName
+    ready: int
+    needed: int
+    stuck: bool
+
+
+def starved_clusters(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Starved]:
+    """Only while a cluster is away or replicas are stuck: others are starting. During a run, those count as ready."""
+    busy = any(name == application.name for name, _ in fleet.snapshot.busy)
+    for target in (one for one in targets.values() if one.others_away or one.stuck):
+        states = {
+            name: state
+            for name in target.goal
+            if fleet.credited(name) and (state := fleet.state(name, target.ref))
+        }
+        ready = {
+            name: max(state.ready, state.wanted - target.stuck.get(name, 0) if busy else 0)
+            for name, state in states.items()
+        }
+        need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
+        found = service(application, clients_in(fleet, application), need, ready)
+        for name in sorted(found.starved().keys() & states.keys()):
+            if target.others_away or name in target.stuck:
+                yield Starved(
+                    cluster=name,
+                    ready=ready[name],
+                    needed=ceil(found.needed[name]),
+                    stuck=name in target.stuck,
+                )
 
 
 def of_replicas(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:

@@ -12,6 +12,7 @@ from failover.model.replicas import ReplicaMode
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import Loss, PlacementRequest, Targets
 from failover.planner.placement.adapter import JointPlacement
+from failover.planner.service import Service
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
 from failover.planner.stuck import replicas_in
 from failover.planner.targets import broken_there
@@ -57,6 +58,8 @@ class Move:
     """Lost replicas beyond `loss` that spare ones have replaced, in clusters that get no step of growth."""
     capacity_lost: int = 0
     """These three as in `PlacementRequest`."""
+    served: Service | None = None
+    """How the replicas serve the clients once the names have changed; None where no name changes."""
 
     @property
     def replaced(self) -> int:
@@ -76,13 +79,22 @@ class Move:
         added = {addition.cluster: addition.added for addition in self.additions}
         return {cluster: ready - added.get(cluster, 0) for cluster, ready in self.credited}
 
+    @property
+    def demand(self) -> int:
+        """The replicas that the floor is a share of."""
+        return self.served.demand if self.served is not None else self.loss.demand
+
+    def serving(self, served: Service) -> "Move":
+        """The same, credited only with the replicas that clients reach."""
+        return replace(self, credited=tuple(sorted(served.ready.items())), served=served)
+
     def without(self, clusters: frozenset[ClusterName]) -> "Move":
         """The same, with these clusters credited with nothing."""
         return replace(self, credited=tuple(row for row in self.credited if row[0] not in clusters))
 
     def below_floor(self, floor: int) -> bool:
         """The remaining clusters would carry less than `floor` percent of the demand."""
-        return self.capacity * 100 < floor * self.loss.demand
+        return self.capacity * 100 < floor * self.demand
 
 
 def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, targets: Targets) -> Move:
@@ -310,6 +322,8 @@ def _why(
             "existing-room",
             "less room in the other clusters",
         )
+    if why.rule == "minimum" and rule.cluster in case.for_clients:
+        return f"{what}: its share of the clients needs them", "clients", "other weights in its DNS names"
     if why.rule == "minimum" and after > rule.min_replicas:  # the planner's minimum, not the policy's
         return f"{what}: existing room is used first", "existing-room", ""
     if case.least and rule.cluster not in case.candidates:

@@ -1,70 +1,150 @@
 """Finds out from an application's record sets which clusters its clients reach, and in which proportion."""
 
-from collections import Counter
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from fractions import Fraction
 
-from failover.model.ids import ClusterName
+from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.ids import ClusterName, ZoneName
 from failover.model.members import Routing
-from failover.model.policy import Application, Workload
-from failover.planner.fleet_view import FleetView
-from failover.planner.records.record_changes import (
-    clusters_behind,
-    current_set,
-    leads_elsewhere,
-    publishes_one,
-)
+from failover.model.policy import Application
+from failover.model.records import RecordChange, RecordSet, RecordType
+from failover.model.zones import DNSName, Publish
+
+Shares = dict[ClusterName, Fraction]
+Values = Mapping[tuple[RecordType, ClusterName], tuple[str, ...]]
 
 
-def fully_published(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    """Clusters that a name is known to give their whole share of the clients."""
-    found = set[ClusterName]()
-    for name in application.dns:
-        held = current_set(fleet, name) if name.zone in fleet.zones else None
-        if held is not None:
-            switched = {
-                one for rest in held.resting for one in fleet.owners.get((held.record_type, rest.value), ())
+@dataclass(frozen=True, slots=True)
+class Clients:
+    """The record sets of one application. `values`: those of each cluster, by record type.
+
+    Each name is taken to have as many clients as every other. Under latency routing, clients divide as the resting replicas do.
+    """
+
+    names: Mapping[DNSName, RecordSet]
+    values: Values
+    clusters: Collection[ClusterName]
+    known: bool
+    """Whether the names tell where all clients go: there are some, each was read somewhere, and each leads into the fleet."""
+
+    def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> "Clients":
+        """Once these changes have landed."""
+        changed = {(zone, change.after.key): change.after for zone, change in changes}
+        return replace(
+            self, names={name: changed.get((name.zone, held.key), held) for name, held in self.names.items()}
+        )
+
+    def shares(self, resting: Mapping[ClusterName, int]) -> Shares:
+        """The share of each cluster that a name answers with."""
+        return _mean(_divided(held, self._answered(name, held), resting) for name, held in self.names.items())
+
+    def resting_shares(
+        self, resting: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
+    ) -> Shares:
+        """The shares while no move is open. `beside`: clusters without resting replicas that get clients too."""
+        found = []
+        for name, held in self.names.items():
+            weights = {
+                one: weight
+                for one in name.clusters
+                if (resting.get(one) or one in beside)
+                and (weight := self._resting_weight(name, held, one, raised=one in beside))
             }
-            found |= clusters_behind(fleet, name) - switched
-    return frozenset(found)
-
-
-def expecting_clients(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    """Clusters that a name gives clients while no move is open. Standbys and the reserve of a name that publishes one are none."""
-    found = set[ClusterName]()
-    for name in application.dns:
-        held = current_set(fleet, name) if name.zone in fleet.zones else None
-        if held is not None and not publishes_one(name) and not leads_elsewhere(fleet, name, held):
-            values = ((one, fleet.published.get((name.record_type, one), ())) for one in name.clusters)
-            found.update(
-                one
-                for one, some in values
-                if any(
-                    not held.is_standby(value) and (value in held.values or not held.steered)
-                    for value in some
-                )
+            found.append(
+                _divided(held, dict(list(weights.items())[:1]) if _publishes_one(name) else weights, resting)
             )
-    return frozenset(found)
+        return _mean(found)
 
+    @property
+    def listed(self) -> frozenset[ClusterName]:
+        """The clusters that the policy lists for any name."""
+        return frozenset(one for name in self.names for one in name.clusters)
 
-def client_weights(
-    fleet: FleetView, application: Application, workload: Workload
-) -> dict[ClusterName, float]:
-    """The proportion in which the names divide clients among the clusters that they hold; the placement's where none says."""
-    found: Counter[ClusterName] = Counter()
-    for name in application.dns:
-        held = current_set(fleet, name) if name.zone in fleet.zones else None
-        if held is None or held.routing is Routing.LATENCY or leads_elsewhere(fleet, name, held):
-            continue
+    @property
+    def expecting(self) -> frozenset[ClusterName]:
+        """The clusters that get clients whenever they serve. Standbys and the reserve of a name that publishes one are none."""
+        return frozenset(
+            one
+            for name, held in self.names.items()
+            for one in (name.clusters if self.known and not _publishes_one(name) else ())
+            if self._resting_weight(name, held, one)
+        )
+
+    @property
+    def whole(self) -> frozenset[ClusterName]:
+        """The clusters that a name gives their whole share, as at the end of a failback."""
+        return frozenset(
+            one
+            for name, held in self.names.items()
+            for one in self._answered(name, held)
+            if not any(rest.value in self.values[name.record_type, one] for rest in held.resting)
+        )
+
+    def _answered(self, name: DNSName, held: RecordSet) -> Shares:
         weights = {
-            one: sum(
-                float(held.resting_weight(value) or held.weight_of(value))
-                if held.weights and value in held.values
-                else 0.0
-                for value in fleet.published.get((name.record_type, one), ())
-            )
-            if held.weights
-            else len(fleet.published.get((name.record_type, one), ()))
-            for one in (clusters_behind(fleet, name) if publishes_one(name) else name.clusters)
+            canonical_value(name.record_type, one): Fraction(held.weight_of(one) if held.weights else 1)
+            for one in held.answered
         }
-        whole = sum(weights.values())
-        found.update({one: weight / whole for one, weight in weights.items() if weight})
-    return dict(found) or {rule.cluster: rule.weight / 1000**rule.group for rule in workload.placement}
+        found = {
+            one: sum(
+                (weights.get(value, Fraction()) for value in self.values.get((name.record_type, one), ())),
+                Fraction(),
+            )
+            for one in self.clusters
+        }
+        return {one: weight for one, weight in found.items() if weight}
+
+    def _resting_weight(
+        self, name: DNSName, held: RecordSet, cluster: ClusterName, *, raised: bool = False
+    ) -> Fraction:
+        """`raised`: a standby counts with the weight that it has now."""
+        values = self.values.get((name.record_type, cluster), ())
+        if not held.weights:
+            return Fraction(len(values))
+        usual = 0 if held.steered else max(map(held.resting_weight, held.values))
+        weights = (
+            (held.weight_of(one) if raised else 0)
+            if held.is_standby(one)
+            else held.resting_weight(one)
+            if one in held.values
+            else usual
+            for one in values
+        )
+        return sum(map(Fraction, weights), Fraction())
+
+
+def clients_of(
+    application: Application,
+    record_sets: Mapping[tuple[ZoneName, str, str], RecordSet],
+    values: Values,
+    clusters: Collection[ClusterName],
+) -> Clients:
+    """`record_sets`: of the zones that were read. `clusters`: those that a name may hold."""
+    keys = {name: (absolute_name(name.name), name.record_type.value) for name in application.dns}
+    names = {
+        name: held for name, key in keys.items() if (held := record_sets.get((name.zone, *key))) is not None
+    }
+    found = Clients(names, values, clusters, known=False)
+    leading = {keys[name] for name, held in names.items() if found._answered(name, replace(held, weights=()))}
+    return replace(found, known=bool(keys) and leading == set(keys.values()))
+
+
+def _publishes_one(name: DNSName) -> bool:
+    return name.publish is Publish.FIRST or name.record_type is RecordType.CNAME
+
+
+def _divided(held: RecordSet, weights: Shares, resting: Mapping[ClusterName, int]) -> Shares:
+    if held.routing is Routing.LATENCY and any(resting.get(one) for one in weights):
+        weights = {one: Fraction(resting.get(one, 0)) for one in weights}
+    whole = sum(weights.values())
+    return {one: weight / whole for one, weight in weights.items()}
+
+
+def _mean(each: Iterable[Shares]) -> Shares:
+    some, found = [shares for shares in each if shares], defaultdict[ClusterName, Fraction](Fraction)
+    for shares in some:
+        for one, share in shares.items():
+            found[one] += share / len(some)
+    return dict(found)

@@ -289,7 +289,7 @@ def _next_set(
     if leads_elsewhere(fleet, name, before):
         return None
     if before is None or not switches(name, before):
-        values = _next_values(fleet, name, before, takes_traffic, serves)
+        values = _next_values(fleet, name, before, takes_traffic, serves, carry)
         return None if values is None else record_set(name, values)
     after = away_from_sources(
         fleet, name, before, takes_traffic, lambda clusters: carry(list(filter(serves, clusters)))
@@ -308,16 +308,16 @@ def _next_values(
     before: RecordSet | None,
     takes_traffic: Callable[[ClusterName], bool],
     serves: Callable[[ClusterName], bool],
+    carry: Callable[[Collection[ClusterName]], bool],
 ) -> frozenset[str] | None:
     """The values that the record set should have, or None if nothing changes."""
     current = values_of(name, before)
     leaving = current & source_values(fleet, name)
     staying = current - leaving
-    additions = [
-        frozenset(fleet.published.get((name.record_type, cluster), ()))
-        for cluster in name.clusters
-        if cluster not in fleet.sources and takes_traffic(cluster)
-    ]
+    taking = [cluster for cluster in name.clusters if cluster not in fleet.sources and takes_traffic(cluster)]
+    if publishes_one(name) and leaving:
+        taking.sort(key=lambda cluster: not carry([cluster]))
+    additions = [frozenset(fleet.published.get((name.record_type, cluster), ())) for cluster in taking]
     additions = [values for values in additions if values]
     if not publishes_one(name):
         after = staying.union(*additions)

@@ -1,7 +1,7 @@
 """Builds single steps. A step's id says what it does, so that two plans name the same effect by the same id."""
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from failover.model.codec import digest
 from failover.model.dns_names import absolute_name
@@ -35,6 +35,8 @@ class ApplicationSteps:
 
     plan: ApplicationPlan
     steps: tuple[Step, ...] = ()
+    starved: Mapping[WorkloadRef, Mapping[ClusterName, int]] = field(default_factory=dict)
+    """Clusters that the plan leaves too few replicas for their clients, each with the least that it needs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,12 +8,12 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import Duties, Duty, Outlook, duties_of
-from failover.planner.records.clients import expecting_clients
+from failover.planner.needs import clients_in
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.room import Room
+from failover.planner.target.shares import follow_clients, service_of
 from failover.planner.target.target import Targets, as_it_runs, give_back, homes_of, return_to_rest
 from failover.planner.target.whole import complete, keep_whole
 from failover.planner.target.writers import bring_writers_home
@@ -40,16 +40,23 @@ def grown(fleet: FleetView, application: Application, room: Room) -> Growth:
     if kind is RunKind.SYNC:
         place_missing(fleet, application, targets, room)
         targets = move_stuck(fleet, application, targets, room)
+    if any(one.others_away for one in targets.values()):
+        outlook = Outlook(replicas=replicas_after(fleet, targets), returning=homes_of(fleet))
+        reached = reached_by(fleet, application, duties_of(fleet, application, outlook))
+        follow_clients(fleet, application, targets, reached, room)
     return Growth(targets=targets, refusal=incomplete or writers or crowded)
 
 
 def _room_refusal(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Refusal | None:
-    """Refuses a home that has no room for what it ran before (I26), unless our own substitutes hold that room."""
+    """Refuses a home that has no room for what it ran before (I26), unless substitutes hold it that wait for room themselves."""
     for target in targets.values():
         for home in sorted(homes_of(fleet) & target.no_room.keys()) if not target.replicas.derived else ():
             state, missing = fleet.states[home, target.ref], -target.replicas.at(home).added
             fits = target.change(home) + room.places(home, target.workload, state)
-            if missing <= fits + room.held_by_substitutes(home, target.workload, state) and not target.single:
+            if (
+                missing <= fits + room.held_by_substitutes(home, target.workload, state, waiting=True)
+                and not target.single
+            ):
                 continue
             refusal = Refusal(
                 code="no-target",
@@ -86,7 +93,7 @@ def shrunk(
         for name, goal in one.goal.items()
     ):
         return targets
-    idle = expecting_clients(fleet, application).difference(reached)
+    idle = clients_in(fleet, application).expecting.difference(reached)
     for target in targets.values():
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
             give_back(fleet, application, target, idle, making_room)
@@ -97,29 +104,36 @@ def shrunk(
 def duties_after(
     fleet: FleetView, application: Application, targets: Targets, renewed: Collection[ClusterName] = ()
 ) -> Duties:
-    """The duties of the clusters once they have these targets. None gets new clients with too few of its resting replicas."""
+    """The duties of the clusters once they have these targets. None gets new clients with too few replicas for them."""
     outlook = Outlook(replicas=replicas_after(fleet, targets), returning=homes_of(fleet), renewed=renewed)
     duties = duties_of(fleet, application, outlook)
-    short = {
-        name
-        for one in targets.values()
-        for name, goal in one.goal.items()
-        if not one.single
-        and goal < LEAST_READY * one.replicas.at(name).resting
-        and duties.get(name) is Duty.SERVES
-    }
-    return (
-        {**duties, **dict.fromkeys(short - published_in(fleet, application), Duty.EITHER)}
-        if short
-        else duties
-    )
+    return {**duties, **dict.fromkeys(too_small(fleet, application, targets, duties), Duty.EITHER)}
+
+
+def too_small(
+    fleet: FleetView, application: Application, targets: Targets, duties: Duties
+) -> dict[ClusterName, str]:
+    """The clusters that these duties would publish although they lack replicas for their share, each with a sentence."""
+    new = {name for name, duty in duties.items() if duty is Duty.SERVES} - published_in(fleet, application)
+    if not new or "capacity-floor" in fleet.request.overrides:
+        return {}
+    found, reached = {}, reached_by(fleet, application, duties)
+    for target in (one for one in targets.values() if not one.at_rest):
+        for name, least in service_of(fleet, application, target, reached).starved().items():
+            rests = not target.others_away and target.goal.get(name, 0) >= target.replicas.at(name).resting
+            if name in new and name in target.goal and not rests:
+                found[name] = (
+                    f"{name} can run {target.goal[name]} replicas of {target.ref}, and its share of the clients needs at least {least}"
+                )
+    return found
 
 
 def reached_by(fleet: FleetView, application: Application, duties: Duties) -> frozenset[ClusterName]:
-    """The clusters that get clients once the names follow these duties."""
+    """The clusters that get clients once the names follow these duties. A failback takes out only those that it empties."""
     published = published_in(fleet, application)
     return frozenset(
         name
         for name, duty in duties.items()
-        if duty is Duty.SERVES or (name in published and not duty.leaves)
+        if duty is Duty.SERVES
+        or (name in published and (not duty.leaves or (fleet.sources and duty is not Duty.EMPTY)))
     )

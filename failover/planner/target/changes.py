@@ -1,7 +1,7 @@
 """Turns a target into the numbers to set: a workload's replicas, or the limits of its autoscaler."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
@@ -9,7 +9,7 @@ from failover.model.resting import FormerLimits, Place
 from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import Builder, ids
-from failover.planner.target.target import Target, Targets, may_change
+from failover.planner.target.target import Target, Targets, homes_of, may_change
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,15 +36,34 @@ def changes_of(fleet: FleetView, target: Target) -> Iterator[Change]:
     """The clusters in which a number differs from the target. For an autoscaler the target is a minimum."""
     for cluster, goal in sorted(target.goal.items()):
         row = target.replicas.at(cluster)
-        if goal == row.current and row.limits is None:
+        if goal == row.current and row.limits is None and cluster not in homes_of(fleet):
             continue
         state = fleet.state(cluster, target.ref)
         if state is None:
             continue
-        if state.autoscaler is not None and (state.wanted or not goal):
+        returns = cluster in homes_of(fleet) or goal > row.current
+        if state.autoscaler is not None and state.wanted < goal and returns:
+            yield _held_until_served(fleet, target, cluster, state, state.autoscaler)
+        elif state.autoscaler is not None:
             yield from _of_autoscaler(fleet, target, cluster, state, state.autoscaler)
         elif goal != state.wanted:
             yield Change(cluster=cluster, state=state, after=goal)
+
+
+def _held_until_served(
+    fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
+) -> Change:
+    """Without clients the autoscaler would remove the replicas again. Its minimum holds them, and goes back afterwards."""
+    row, goal = target.replicas.at(cluster), target.goal[cluster]
+    former = _former_limits(fleet, cluster, state, autoscaler, row.limits)
+    if goal > row.resting:
+        return Change(cluster=cluster, state=state, after=goal)
+    after, minimum = min(goal, autoscaler.max_replicas), former.minimum if former else autoscaler.min_replicas
+    lowers = minimum < max(after, autoscaler.min_replicas)
+    maximum = _maximum_after(autoscaler, former, minimum) if former else None
+    return Change(
+        cluster=cluster, state=state, after=after, minimum=minimum if lowers else None, maximum=maximum
+    )
 
 
 def _of_autoscaler(
@@ -103,11 +122,12 @@ def replicas_after(fleet: FleetView, targets: Targets) -> dict[Place, int]:
 def shrink_steps(build: Builder, change: Change, needs: tuple[StepId, ...], reason: str) -> list[Step]:
     """An autoscaler gets its limits back and shrinks with the load. It never stops the last replica."""
     steps: list[Step] = []
-    if change.minimum is not None:
+    if change.minimum is not None and (autoscaler := change.state.autoscaler) is not None:
+        raised = max(autoscaler.min_replicas, change.after if change.added > 0 else 0)
         steps.append(
             build.scale_minimum(
                 change.cluster,
-                change.state,
+                replace(change.state, autoscaler=replace(autoscaler, min_replicas=raised)),
                 after=change.minimum,
                 maximum=change.maximum,
                 phase=Phase.RELEASE,

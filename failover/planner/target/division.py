@@ -16,7 +16,12 @@ def _digest(*parts: object) -> str:
 
 def placement_digest(workload: Workload) -> str:
     """It changes with every edit that bears on the division."""
-    return _digest(workload.placement, workload.spread, workload.strategy, workload.standby)
+    return _digest(
+        tuple(sorted(workload.placement, key=lambda rule: rule.cluster)),
+        workload.spread,
+        workload.strategy,
+        workload.standby,
+    )
 
 
 def divided(

@@ -8,10 +8,9 @@ from failover.model.policy import Application
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
 from failover.planner.losses import candidates
-from failover.planner.records.clients import client_weights
 from failover.planner.target.division import filled
 from failover.planner.target.room import Room
-from failover.planner.target.target import Target, Targets, may_change
+from failover.planner.target.target import Target, Targets, client_weights, may_change
 from failover.planner.together.groups import group_by_workload, runs_in_each
 
 
@@ -105,7 +104,7 @@ def _add(
         return 0
     workload, goal = target.workload, target.goal
     group = group_by_workload(fleet, application).get(target.ref)
-    weights = client_weights(fleet, application, workload)
+    weights = client_weights(fleet, application, target)
     open_to = {
         name: (rule, state)
         for name, (rule, state) in candidates(fleet, application, workload, room.refusals, {}).items()

@@ -45,6 +45,10 @@ Resting = dict[WorkloadRef, WorkloadReplicas]
 
 def resting_of(fleet: FleetView, application: Application) -> Resting:
     """Of each workload. Time windows make no difference."""
+    return dict(fleet.once(_resting, application))
+
+
+def _resting(fleet: FleetView, application: Application) -> Resting:
     application = fleet.as_written(application)
     found = {one.ref: _recorded(fleet, application, one) for one in application.workloads}
     for item in found.values() if fleet.residents else ():

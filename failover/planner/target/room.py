@@ -5,7 +5,7 @@ from functools import cached_property
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
-from failover.model.policy import Workload
+from failover.model.policy import Workload, WorkloadRef
 from failover.model.resources import Resources, places_on, total
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import Targets, asked_by
@@ -58,11 +58,28 @@ class Room:
             found[cluster] += number
         return +found
 
-    def held_by_substitutes(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
-        """How many replicas would fit into the room that substitutes of other workloads hold there."""
+    def held_by_substitutes(
+        self, cluster: ClusterName, workload: Workload, state: WorkloadState, *, waiting: bool = False
+    ) -> int:
+        """How many replicas would fit into the room that substitutes of other workloads hold there.
+
+        `waiting`: only substitutes that cannot leave, because their own workload has no room where it rests.
+        """
         held: list[Resources] = []
         for ref, records in self._fleet.moves.records.items():
             other, record = self._fleet.state(cluster, ref), records.get(cluster)
-            if ref != workload.ref and other is not None and record is not None:
+            if (
+                ref != workload.ref
+                and other is not None
+                and record is not None
+                and (not waiting or self._waits(ref))
+            ):
                 held += [other.requests] * max(0, other.wanted - record.resting.replicas)
         return places_on(total(held), asked_by(workload, state)) if held else 0
+
+    def _waits(self, ref: WorkloadRef) -> bool:
+        return any(
+            self._free.places(name, state.requests, state.scheduling) < record.resting.replicas - state.wanted
+            for name, record in self._fleet.moves.records[ref].items()
+            if (state := self._fleet.state(name, ref)) is not None
+        )

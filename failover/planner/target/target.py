@@ -17,7 +17,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import is_known
 from failover.planner.losses import candidates, is_single_writer
-from failover.planner.records.clients import client_weights, fully_published
+from failover.planner.needs import clients_in
 from failover.planner.stuck import replicas_in, stuck_in
 from failover.planner.target.resting import WorkloadReplicas, resting_of
 from failover.planner.target.room import Room
@@ -91,7 +91,7 @@ def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[Clus
     """Targets that change nothing yet. `homes`: clusters that count as returned."""
     found = {}
     left = {name for name in application.clusters if (name, application.name) in fleet.snapshot.away} - homes
-    used_again = fully_published(fleet, application) & left if left else frozenset()
+    used_again = clients_in(fleet, application).whole & left if left else frozenset()
     lost = {name for name in application.clusters if fleet.kind(name).no_longer_serves} - homes
     unknown = {name for name in application.clusters if not is_known(fleet, application, name)}
     for ref, item in resting_of(fleet, application).items():
@@ -172,12 +172,14 @@ def give_back(
         name: goal[name] if name in idle else min(goal[name], target.stuck.get(name, 0)) for name in goal
     }
     serving = sum(goal.values()) - sum(useless.values())
-    excess = serving - rows.total
+    demand = fleet.demands.get((application.name, target.ref))
+    needed = rows.total - sum(rows.at(name).resting for name in goal if name in idle)
+    excess = serving - max(needed, min(rows.total, demand.replicas if demand is not None else 0))
     # Resting replicas that cannot start keep their substitutes.
     for name in ours if excess >= 0 or not (target.others_away or target.no_room) else ():
         goal[name] -= min(useless[name], goal[name] - rows.at(name).resting)
     ours = [name for name in ours if name not in idle]
-    weights = client_weights(fleet, application, target.workload)
+    weights = client_weights(fleet, application, target)
     excess = _empty_opened(target, ours, excess)
     _remove(target, ours, excess, weights)
     if making_room:
@@ -193,6 +195,19 @@ def give_back(
             min(spare, sum(target.no_room.values())),
             weights,
         )
+
+
+def client_weights(fleet: FleetView, application: Application, target: Target) -> Mapping[ClusterName, float]:
+    """The proportion in which the names divide clients among the target's clusters; the placement's where they do not tell."""
+    clients = clients_in(fleet, application)
+    present = {name: target.replicas.at(name).resting for name in target.goal}
+    shares = (
+        clients.resting_shares(present, [name for name in present if target.goal[name]])
+        if clients.known
+        else {}
+    )
+    by_placement = {rule.cluster: rule.weight / 1000**rule.group for rule in target.workload.placement}
+    return {name: float(share) for name, share in shares.items()} or by_placement
 
 
 def _empty_opened(target: Target, clusters: Collection[ClusterName], excess: int) -> int:

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from failover.execution.runs.prepared import standing_preparations
+from failover.execution.runs.displaced import standing_preparations
 from failover.model.ids import ClusterName
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule
@@ -198,7 +198,7 @@ def a_failback_restores_the_start(stage: Stage, dice: Random) -> None:
     if dice.random() < 0.3 and not stage.new_nodes and min(stage.room.values()) == 500:
         checked(stage, stage.deploy)
     back = checked(stage, lambda: stage.fail_back(source))
-    if way == "prepare" and stage.snapshot.prepared:
+    if way == "prepare" and stage.snapshot.suspected:
         checked(stage, stage.end_preparation)
     assert not any(part.left_out for part in back.applications)
     assert state_of(stage) == start or was_short(stage)
@@ -307,7 +307,7 @@ def any_sequence_of_runs_keeps_clusters_whole(stage: Stage, dice: Random) -> Non
             checked(stage, stage.deploy if stage.kinds or stage.snapshot.displacements else stage.rebalance)
         elif stage.serves(name) or way == "fail_back":
             checked(stage, partial(getattr(stage, way), name))
-        if dice.random() < 0.5 and standing_preparations(stage.runs, unused=True):
+        if dice.random() < 0.5 and standing_preparations(stage.runs):
             checked(stage, stage.end_preparation)
 
 

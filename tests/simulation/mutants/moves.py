@@ -11,7 +11,6 @@ from failover.controller import policy_in_force, policy_watcher
 from failover.controller.runs import ready_replicas, wait_steps
 from failover.controller.state import context, steady_clock
 from failover.execution.guards import admission, blast_radius, permits, record_rules, scale_rules
-from failover.execution.guards.guard_context import ReadinessReading
 from failover.execution.runs import step_gate
 from failover.lab.simulation.fleet import build_policy
 from failover.model.errors import PolicyError
@@ -46,7 +45,7 @@ def floor_ignored() -> list[Patch]:
     def ready(self: Any, run: Any, step: WaitReadyStep, states: Any) -> StepDone:
         return StepDone(step=step.id, note="surely")
 
-    return [(wait_steps.WaitingSteps, "_ready", ready)]
+    return [(wait_steps.WaitingSteps, "_ready", ready), (record_rules, "_capacity_refusals", nothing)]
 
 
 def removes_first() -> list[Patch]:
@@ -157,10 +156,7 @@ def widens_unasked() -> list[Patch]:
 
 def counts_on_what_was() -> list[Patch]:
     async def nobody_is_asked(self: Any, run: Any, steps: Any) -> Any:
-        part = next(one for one in run.plan.applications if one.application == steps[0].application)
-        seen = self._context.observed.ready_at
-        ready = {(row.cluster, row.workload): seen(row.cluster, row.workload) or 0 for row in part.placements}
-        return ReadinessReading(ready)
+        return self.as_last_read(run, steps[0].application)
 
     return [
         (ready_replicas.ReadinessReader, "before_removal", nobody_is_asked),

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from failover.kube.fence import DIGEST_ANNOTATION
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import MAIN_WORKLOADS, ZONE
-from failover.lab.simulation.lost_requests import answered_shares, lost_share
+from failover.lab.simulation.lost_requests import CARRIES, answered_shares, lost_share
 from failover.lab.simulation.manifest_folder import SERVER, SETTINGS, TOKEN
 from failover.lab.simulation.simulated_targets import key_of
 from failover.lab.simulation.world import SimulatedWorld
@@ -144,6 +144,11 @@ class ClientsAreServed(Oracle):
             demand = min(
                 world.demand(ref), sum(world.wanted(name, ref) for name in shares if name is not None)
             )
+            # An owner's weights may give a cluster more clients than its first replicas carry. These never had so much demand.
+            first = (
+                (world.first_replicas(name, ref), share) for name, share in shares.items() if name and share
+            )
+            demand = min([demand, *(int(CARRIES * count / share) for count, share in first if count)])
             lost = lost_share(world, application, shares, ready, demand) if demand else 0.0
             told = any(
                 one.severity is not Severity.INFO and application in f"{one.subject} {one.sentence}"

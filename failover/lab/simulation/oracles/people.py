@@ -355,7 +355,9 @@ class HomeIsRestored(Oracle):
         return empty or cluster in self.world.standbys(application)
 
     def _check_home(self, run: TrackedRun, at: float) -> None:
-        included = {part.application for part in run.plan.applications if part.left_out is None}
+        """An application whose replicas found no room there is reported as partial."""
+        parts = (part for part in run.plan.applications if part.left_out is None)
+        included = {part.application for part in parts if not part.unplaced}
         missing = sorted(
             f"{value} of {name}"
             for (name, value), (taken_by, application) in self.removed.items()

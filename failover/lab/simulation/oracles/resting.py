@@ -39,7 +39,7 @@ class RestingOracle(Oracle):
         self.began = {
             ref: {name: world.first_replicas(name, ref) for name in world.clusters} for ref in self.refs
         }
-        self.sent: defaultdict[tuple[ClusterName, WorkloadRef], list[tuple[float, int]]] = defaultdict(list)
+        self.sent: defaultdict[tuple[str, WorkloadRef], list[tuple[float, int]]] = defaultdict(list)
         self.deployed_at = float("-inf")
         self.moved: set[WorkloadRef] = set()
         """Workloads that a rebalancing or a `sync` of stuck replicas has divided anew."""

@@ -1,0 +1,63 @@
+"""Works out what an application's clients need and where its names send them, for the permit of a removal."""
+
+from dataclasses import replace
+
+from failover.controller.state.context import Context
+from failover.execution.guards.guard_context import ReadinessReading
+from failover.execution.runs.displaced import landed
+from failover.model.dns_names import absolute_name
+from failover.model.ids import ApplicationName
+from failover.model.journal import Run
+from failover.model.policy import Application, Workload
+from failover.model.replicas import ReplicaMode
+from failover.model.steps import ChangeRecordsStep
+from failover.planner.fleet_view import published_values
+from failover.planner.records.clients import clients_of
+from failover.planner.service import Need, follows_names
+from failover.planner.target.cluster_replicas import replicas_by_cluster
+
+
+def with_needs(
+    context: Context, run: Run, name: ApplicationName, reading: ReadinessReading
+) -> ReadinessReading:
+    """The reading, with the record sets as the zones and this run's changes give them, and with the demand."""
+    application = next((one for one in context.policy.applications if one.name == name), None)
+    if application is None:
+        return reading
+    record_sets = {
+        (one.zone, absolute_name(held.name), held.record_type.value): held
+        for one in application.dns
+        if (zone := context.observed.zones.get(one.zone)) is not None
+        if (held := zone.find(one.name, one.record_type)) is not None
+    }
+    unread = context.observed.zones.keys() - context.observed.zones_since_changes().keys()
+    for step in (step for step in run.plan.steps if step.application == name):
+        if isinstance(step, ChangeRecordsStep) and step.zone in unread and landed(run, step.id):
+            record_sets |= {(step.zone, *change.after.key): change.after for change in step.changes}
+    entries = context.policy.fleet.clusters
+    clients = clients_of(
+        application, record_sets, published_values(entries), [entry.name for entry in entries]
+    )
+    single = context.observed.single_by_volume()
+    needs = {
+        one.ref: _need(context, application, one)
+        for one in application.workloads
+        if not one.has_single_writer(by_volume=one.ref in single)
+    }
+    return replace(reading, clients=clients, needs=needs)
+
+
+def _need(context: Context, application: Application, workload: Workload) -> Need:
+    inventories, moves, now = context.observed.inventories, context.history.moves, context.now()
+    rows = replicas_by_cluster(moves, application.name, workload, inventories, now)
+    read = (
+        seen.workload(workload.ref) for rule in workload.placement if (seen := inventories.get(rule.cluster))
+    )
+    states = [state for state in read if state is not None and state.exists]
+    return Need(
+        demand=context.demand.demand_of(application.name, workload, inventories, moves, now),
+        resting={name: one.resting for name, one in rows.items()},
+        follows_names=follows_names(application, workload, states),
+        each=workload.mode is ReplicaMode.EACH,
+        autoscaled=any(state.autoscaler is not None for state in states),
+    )

@@ -1,0 +1,46 @@
+"""Keeps the replicas of a target where the clients go."""
+
+from collections.abc import Collection
+from dataclasses import replace
+from math import ceil
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application
+from failover.planner.fleet_view import FleetView
+from failover.planner.losses import candidates
+from failover.planner.needs import clients_in, need_of
+from failover.planner.service import Service, service_at
+from failover.planner.target.room import Room
+from failover.planner.target.target import Target, Targets, homes_of
+
+
+def service_of(
+    fleet: FleetView, application: Application, target: Target, reached: Collection[ClusterName]
+) -> Service:
+    """How the target's replicas serve the clients, if the names give these clusters their resting weights."""
+    clients, resting = clients_in(fleet, application), target.replicas.resting
+    need = need_of(fleet, application, target.workload, resting=resting)
+    need = replace(need, demand=min(need.demand, target.replicas.total))
+    ready = {name: goal - min(goal, target.stuck.get(name, 0)) for name, goal in target.goal.items()}
+    present = {name: resting.get(name, 0) for name in reached}
+    return service_at(application, clients, need, ready, clients.resting_shares(present, beside=reached))
+
+
+def follow_clients(
+    fleet: FleetView, application: Application, targets: Targets, reached: Collection[ClusterName], room: Room
+) -> None:
+    """While clusters are away, gives one that has too few replicas for its clients its share of the substitutes."""
+    for target in (one for one in targets.values() if one.others_away and not one.single):
+        if not (target.counted or homes_of(fleet)) or application.name in fleet.unproven:
+            continue
+        found = service_of(fleet, application, target, [name for name in reached if target.goal.get(name)])
+        starved = found.starved()
+        able = candidates(fleet, application, target.workload, room.refusals, {}) if starved else {}
+        for name, least in starved.items():
+            state = fleet.state(name, target.ref)
+            if state is None or name in target.stuck or not (name in able or name in homes_of(fleet)):
+                continue
+            limit = next(rule.max_replicas for rule in target.workload.placement if rule.cluster == name)
+            wanted = max(least, min(int(found.needed[name]), ceil(least * 3 / 2)))
+            more = min(wanted, wanted if limit is None else limit) - target.goal[name]
+            target.goal[name] += room.take(name, target.workload, state, max(0, more))
