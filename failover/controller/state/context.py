@@ -19,7 +19,7 @@ from failover.controller.state.operator_state import PEOPLE_KEY, People
 from failover.controller.state.releases import Releases
 from failover.controller.state.run_history import RunHistory
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
-from failover.controller.state.versions import OtherVersions, other_versions
+from failover.controller.state.versions import LiveDigests, OtherVersions, other_versions
 from failover.execution.guards.guard_context import NO_READING, GuardContext, ReadinessReading
 from failover.execution.guards.velocity import room
 from failover.execution.runs.external_changes import with_later_scales
@@ -74,6 +74,7 @@ class Context:
     releases: Releases = field(default_factory=Releases)
     seen_objects: dict[ClusterName, ClusterObjects] = field(default_factory=dict)
     """The latest reading of the objects of clusters that lack some of what was deployed."""
+    live_digests: LiveDigests = field(default_factory=dict)
     created: dict[tuple[ClusterName, ObjectRef], float] = field(default_factory=dict)
     """Objects that an incident has created since that reading, and when (monotonic seconds)."""
     journal_trouble: str = ""
@@ -352,9 +353,17 @@ class Context:
 
     def _other_versions(self) -> OtherVersions:
         """Computed anew after a journal entry, or a change of the policy or the releases."""
-        key = (self.journal.head, id(self.policy), *map(id, self.releases.not_deleted().values()))
+        key = (
+            self.journal.head,
+            id(self.policy),
+            self.live_digests,
+            *map(id, self.releases.not_deleted().values()),
+        )
         if self._versions[0] != key:
-            self._versions = (key, other_versions(self.releases, self.ledger, self.deploying()))
+            self._versions = (
+                key,
+                other_versions(self.releases, self.ledger, self.live_digests, self.deploying()),
+            )
         return self._versions[1]
 
     def _as_now(self, seen: ClusterObjects) -> ClusterObjects:

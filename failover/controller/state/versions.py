@@ -1,25 +1,50 @@
-"""Finds the clusters whose objects are of another version than the intended one, by the ledger."""
+"""Finds the clusters whose objects are of another version than the intended one, by the digests on the live objects.
+
+The ledger stands in for an object that was not read since we last applied it.
+"""
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 
 from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.objects import ObjectRef, OwnedObject, WantedObject
+from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, WantedObject
 from failover.model.snapshot import OtherVersion
 
 OtherVersions = Mapping[tuple[ClusterName, ApplicationName], OtherVersion]
+LiveDigests = Mapping[ClusterName, tuple[tuple[OwnedObject, str], ...]]
+"""By cluster: the rows of the ledger whose object carried another digest at the last reading, each with that digest."""
+
+
+def live_digests(
+    owned: Mapping[ObjectRef, OwnedObject], reading: ClusterObjects
+) -> tuple[tuple[OwnedObject, str], ...]:
+    """`owned`: the ledger's rows when the reading began."""
+    rows = ((owned.get(state.ref), state) for state in reading.states if state.exists and state.digest)
+    return tuple(
+        (row, state.digest)
+        for row, state in rows
+        if row is not None and row.uid == state.uid and row.digest != state.digest
+    )
+
+
+def _as_read(
+    owned: Mapping[ObjectRef, OwnedObject], live: Iterable[tuple[OwnedObject, str]]
+) -> Mapping[ObjectRef, OwnedObject]:
+    read = {row.ref: replace(row, digest=digest) for row, digest in live if owned.get(row.ref) is row}
+    return {**owned, **read} if read else owned
 
 
 def other_versions(
-    releases: Releases, ledger: ObjectLedger, besides: Collection[ApplicationName]
+    releases: Releases, ledger: ObjectLedger, live: LiveDigests, besides: Collection[ApplicationName]
 ) -> OtherVersions:
     """`besides`: applications that are being deployed just now."""
     found = {}
     for release in releases.in_force():
         name, last = release.application, releases.deployed[release.application].release
         for cluster, items in release.clusters.items() if name not in besides else ():
-            owned = ledger.owned.get(cluster, {})
+            owned = _as_read(ledger.owned.get(cluster, {}), live.get(cluster, ()))
             if rows := _other_rows(name, items, owned):
                 tried = (
                     {item.digest for item in last.clusters.get(cluster, ())}

@@ -9,6 +9,7 @@ from failover.controller.state.context import Context
 from failover.controller.state.heirs import for_incidents, rows_with_moved
 from failover.controller.state.observed import ObjectTrouble
 from failover.controller.state.secret_bodies import with_bodies
+from failover.controller.state.versions import live_digests
 from failover.kube.connection.responses import Forbidden
 from failover.kube.questions import concerns_all
 from failover.model.errors import TargetError
@@ -162,7 +163,12 @@ class ObjectWatch:
             }
         filled = {name for name in clusters if self._is_being_filled(name)}
         known = {name: one for name, one in context.seen_objects.items() if name in filled}
+        owned = {name: dict(context.ledger.owned.get(name, {})) for name in clusters - filled}
         found = await read_objects(context, releases, clusters - filled)
+        read = {
+            one.cluster: live_digests(owned[one.cluster], one) for one in found if one.taken_mono is not None
+        }
+        context.live_digests = {name: rows for name, rows in {**context.live_digests, **read}.items() if rows}
         context.created = {key: at for key, at in context.created.items() if at >= now}
         context.seen_objects = known | {
             one.cluster: for_incidents(one, releases) for one in found if one.taken_mono is not None
@@ -196,7 +202,10 @@ class ObjectWatch:
         seen, owned = context.observed.inventories.get(cluster), context.ledger.owned.get(cluster, {})
         if seen is None or not context.observed.reads(cluster):
             return False
-        if (cluster, release.application) in context.observed.object_troubles:
+        if (
+            cluster,
+            release.application,
+        ) in context.observed.object_troubles or cluster in context.live_digests:
             return True
         lasting = [item for item in release.clusters[cluster] if _lasts(item)]
         reading = context.seen_objects.get(cluster)

@@ -17,7 +17,8 @@ from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
 
-OURS = "failover-e"
+OURS = "failover"
+"""Our field manager for objects. That for replicas adds its epoch."""
 LandedScale = tuple[RunId, ScaleStep, datetime]
 """A change of replicas that reached its cluster: the run, its step, and when."""
 WATCHED = timedelta(hours=1)

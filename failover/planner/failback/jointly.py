@@ -87,6 +87,8 @@ def _handing_over(
         for owner, target in waiting if gone else ():
             state = fleet.state(cluster, target.ref)
             lacking = target.replicas.at(cluster).resting - target.goal.get(cluster, 0)
+            if owner.together and len(owner.workloads) > 1 and not target.goal.get(cluster):
+                continue  # one part alone would serve nobody; a `sync` brings all of them
             if state is None or cluster not in target.goal or cluster in target.stuck or lacking <= 0:
                 continue
             requests, before = asked_by(target.workload, state), target.goal[cluster]

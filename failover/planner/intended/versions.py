@@ -92,6 +92,7 @@ def plan_renewal(
 def _due(items: Sequence[WantedObject], reading: ClusterObjects, *, renews: bool) -> tuple[WantedObject, ...]:
     """The objects that are missing, or were applied in another version. Jobs run only with a change of version."""
     digests = {row.ref: row.digest for row in reading.owned}
+    digests |= {state.ref: state.digest for state in reading.states if state.digest and state.ref in digests}
     absent = {state.ref for state in reading.states if not state.exists}
     return tuple(
         item

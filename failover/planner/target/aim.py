@@ -9,7 +9,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.names import Duties, Duty, Outlook, duties_of
-from failover.planner.needs import clients_in
+from failover.planner.needs import clients_in, need_of
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.room import Room
@@ -96,7 +96,8 @@ def shrunk(
     idle = clients_in(fleet, application).expecting.difference(reached)
     for target in targets.values():
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
-            give_back(fleet, application, target, idle, making_room)
+            follows = idle and need_of(fleet, application, target.workload).follows_names
+            give_back(fleet, application, target, idle if follows else (), making_room)
     keep_whole(fleet, application, targets, published)
     return targets
 

@@ -17,7 +17,8 @@ from failover.model.resting import (
 )
 from failover.model.time import Now
 
-OUR_MANAGER = "failover-e"
+OUR_MANAGER = "failover"
+"""Begins the name of each of our field managers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

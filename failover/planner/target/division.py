@@ -47,7 +47,26 @@ def divided(
             )
             for rule in rules
         ]
-    return filled(total, rules, found)
+    found = filled(total, rules, found)
+    kept = {name: former.get(name, 0) for name in found}
+    rounded = all(
+        abs(kept[name] - count) <= 1 and bool(kept[name]) == bool(count) for name, count in found.items()
+    )
+    limits = all(
+        rule.min_replicas <= kept[rule.cluster] <= (rule.max_replicas or total) for rule in workload.placement
+    )
+    return (
+        kept
+        if rounded and limits and sum(kept.values()) == total and _is_rounding(kept, rules, total)
+        else found
+    )
+
+
+def _is_rounding(counts: Mapping[ClusterName, int], rules: Iterable[PlacementRule], total: int) -> bool:
+    """Whether each count is its exact share, rounded up or down. The deploy that made them may have broken a tie otherwise."""
+    weights = {rule.cluster: rule.weight for rule in rules if counts[rule.cluster]}
+    whole = sum(weights.values())
+    return all(abs(counts[name] * whole - total * weight) < whole for name, weight in weights.items())
 
 
 def filled(

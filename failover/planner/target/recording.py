@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from failover.model.plan import ApplicationPlan, RunKind
-from failover.model.policy import Application
+from failover.model.policy import Application, PlacementRule
 from failover.model.resting import OUTSIDE, RestingReplicas
 from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
@@ -38,15 +38,33 @@ def _after(fleet: FleetView, application: Application, part: ApplicationPlan | N
         return found
     if kind is RunKind.DEPLOY:
         return _deployed(fleet, fleet.as_written(application), found, part)
+    if kind is RunKind.REBALANCE:
+        return {ref: _rebalanced(item, part) for ref, item in found.items()}
     for row in part.placements:
-        number = row.own if kind is not RunKind.REBALANCE else row.after
-        if number is not None and number != found[row.workload].at(row.cluster).resting:
-            found[row.workload] = found[row.workload].with_resting({row.cluster: number})
+        if row.own is not None and row.own != found[row.workload].at(row.cluster).resting:
+            found[row.workload] = found[row.workload].with_resting({row.cluster: row.own})
     return found
 
 
+def _rebalanced(item: WorkloadReplicas, part: ApplicationPlan) -> WorkloadReplicas:
+    """The replicas rest where the rebalancing puts them. Replicas beyond the total stay ours, and missing ones stay missing."""
+    rows = [row for row in part.placements if row.workload == item.workload.ref]
+    after = {row.cluster: row.after for row in rows}
+    if all(row.after == row.before for row in rows):
+        return item
+    if added := sum(item.at(name).added for name in after):
+        rules = [PlacementRule(cluster=name, weight=count) for name, count in after.items()]
+        after = filled(
+            sum(after.values()) - added, rules, {name: min(1, count) for name, count in after.items()}
+        )
+    return item.with_resting(after)
+
+
 def _deployed(fleet: FleetView, application: Application, resting: Resting, part: ApplicationPlan) -> Resting:
-    """In a quiet fleet the replicas rest where the deploy puts them. During a move they follow from the total and the placement."""
+    """In a quiet fleet the replicas rest where the deploy puts them. During a move they follow from the total and the placement.
+
+    A cluster that cannot take its resting replicas just now keeps them, while the total stays the same.
+    """
     quiet = not any(
         (name, application.name) in fleet.snapshot.away or fleet.kind(name).no_longer_serves
         for name in application.clusters
@@ -64,12 +82,19 @@ def _deployed(fleet: FleetView, application: Application, resting: Resting, part
             unpinned = {name: replace(one, by_person=False) for name, one in item.clusters.items()}
             found[ref], totals[ref] = replace(item, clusters=unpinned), released.replicas
             found[ref] = found[ref] if item.total else found[ref].with_resting(after)
-        else:
+        elif item.total != released.replicas or all(
+            after.get(name, one.current) >= one.resting
+            for name, one in item.clusters.items()
+            if one.added < 0
+        ):
             placed = {
                 rule.cluster: after.get(rule.cluster, item.at(rule.cluster).resting)
                 for rule in item.workload.placement
             }
-            shares = filled(written_total(fleet, item.workload) or 0, item.workload.placement, placed)
+            beside = {row.cluster for row in part.placements if row.after}
+            together = application.together and len(resting) > 1 and beside
+            rules = [rule for rule in item.workload.placement if not together or rule.cluster in beside]
+            shares = filled(written_total(fleet, item.workload) or 0, rules, placed)
             found[ref] = replace(
                 item.with_resting(dict.fromkeys(item.clusters, 0) | shares), derived=shares != placed
             )

@@ -21,7 +21,7 @@ from failover.planner.needs import clients_in
 from failover.planner.stuck import replicas_in, stuck_in
 from failover.planner.target.resting import WorkloadReplicas, resting_of
 from failover.planner.target.room import Room
-from failover.planner.together.groups import group_by_workload, runs_in_each
+from failover.planner.together.groups import Group, group_by_workload, runs_in_each
 
 
 @dataclass(slots=True, kw_only=True)
@@ -129,11 +129,21 @@ def return_to_rest(fleet: FleetView, application: Application, targets: Targets,
                 target.goal[cluster] += fits
                 target.no_room |= {cluster: lacking - fits} if fits < lacking else {}
                 grown.append((target, fits))
-        if application.together and any(one.ref in groups and not one.goal[cluster] for one, _ in grown):
+        if any(would_be_torn(groups.get(one.ref), targets, cluster) for one, _ in grown if one.goal[cluster]):
             room.rollback(savepoint)
             for target, fits in grown:
                 target.goal[cluster] -= fits
                 target.no_room[cluster] = target.no_room.get(cluster, 0) + fits
+
+
+def would_be_torn(group: Group | None, targets: Targets, cluster: ClusterName) -> bool:
+    """Whether the cluster would lack a workload that rests there, and that stays together with the others."""
+    needed = (
+        (*group.carried, *(one.ref for one in group.writers)) if group and group.application.together else ()
+    )
+    return any(
+        targets[ref].replicas.at(cluster).resting and not targets[ref].goal.get(cluster) for ref in needed
+    )
 
 
 def _may_grow(

@@ -139,7 +139,8 @@ class ClientsAreServed(Oracle):
             return
         conditions = conditions_of(process.controller.status(), world.clock.now().wall.timestamp())
         for application, ref in MAIN_WORKLOADS.items():
-            shares = answered_shares(world, application)
+            answered = answered_shares(world, application)
+            shares = {name: share for name, share in answered.items() if name or world.steered is None}
             ready = {name: world.ready(name, ref) for name in world.clusters}
             demand = min(
                 world.demand(ref), sum(world.wanted(name, ref) for name in shares if name is not None)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from itertools import product
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.fleet import API, BOOKS, REPLICAS, WEB
+from failover.lab.simulation.fleet import API, BATCH, BOOKS, REPLICAS, STANDBY, WEB
 from failover.lab.simulation.manifest_folder import SERVER
 from failover.lab.simulation.simulated_targets import RESTORED
 from failover.lab.simulation.world import SimulatedWorld
@@ -62,7 +62,7 @@ class RestingOracle(Oracle):
                 for row in part.placements
                 if row.ready < row.before
             }
-            parts = self.world.parts if stuck else ()
+            parts = self.world.parts
             for row in rows if run.plan.run_kind is RunKind.REBALANCE or stuck else ():
                 self.moved |= {row.workload, *parts}
         if isinstance(entry, IntentRecorded) and isinstance(change := entry.intent.change, ScaleChange):
@@ -103,6 +103,10 @@ class RestingOracle(Oracle):
         by_people = self.by_people(ref)
         if by_people and (edited or ref in self.moved or (deployed and by_people[0][0] < self.deployed_at)):
             return False
+        crowded = any(BATCH in cluster.workloads for cluster in world.clusters.values())
+        opened = any(name == STANDBY for one in world.parts for _, name, _, _ in self.by_people(one))
+        if (crowded and by_people) or (ref in world.parts and (opened or ref in self.moved)):
+            return False  # a number may not fit, and a cluster that gets one part needs the others too
         if ref == BOOKS and (by_people or edited):
             return False
         uneven = (
