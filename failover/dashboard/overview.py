@@ -9,6 +9,7 @@ from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Application, Cluster, Details, Run, Status
 from failover.status.headline import headline_of
+from failover.status.off_target import intended_beside_ready as intended_beside_ready
 from failover.status.outages import NOT_SERVING, OPEN, reachable
 from failover.status.times import seconds_of
 

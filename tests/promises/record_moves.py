@@ -19,13 +19,16 @@ async def carry_out(fleet: TwinFleet, kind: str, region: str, *overrides: str) -
     await fleet.until(lambda: runs(fleet)[-1].state is RunState.DONE, seconds=120)
 
 
-async def two_open_moves() -> TwinFleet:
+async def two_open_moves(**more: Any) -> TwinFleet:
     """West is drained, then north is lost and comes back."""
-    fleet = await a_healthy_fleet()
+    fleet = await a_healthy_fleet(**more)
     await carry_out(fleet, "drain", "west")
     await fleet.clock.sleep(15)
     fleet.kill_cluster("north-1")
-    await fleet.until(lambda: len(runs(fleet)) > 1 and runs(fleet)[-1].state is RunState.DONE, seconds=120)
+    await fleet.until(
+        lambda: runs(fleet)[-1].plan.run_kind.answers_loss and runs(fleet)[-1].state is RunState.DONE,
+        seconds=120,
+    )
     fleet.revive_cluster("north-1")
     await fleet.clock.sleep(30)
     return fleet

@@ -1,4 +1,4 @@
-"""A store of the release that brought objects, with an open evacuation and an open drain: both fail back."""
+"""Stores of earlier releases with an open evacuation and an open drain, one with a preparation too: both moves fail back."""
 
 import json
 from pathlib import Path
@@ -9,21 +9,25 @@ from failover.lab.virtual import run_virtual
 from failover.model.codec import from_plain
 from failover.model.journal import JournalEntry
 from tests.promises.record_moves import carry_out, two_open_moves, world_of
+from tests.promises.record_preparation import two_moves_and_a_preparation
 from tests.support.policies import WEB
 
-RECORDED = json.loads((Path(__file__).parent / "objects" / "open-moves.json").read_text())
+STORIES = {"objects": two_open_moves, "etcd-release": two_moves_and_a_preparation}
 
 
 @pytest.mark.parametrize("order", [("north", "west"), ("west", "north")])
-def test_both_moves_fail_back_in_any_order(order: tuple[str, str]) -> None:
+@pytest.mark.parametrize("release", STORIES)
+def test_both_moves_fail_back_in_any_order(release: str, order: tuple[str, str]) -> None:
+    recorded = json.loads((Path(__file__).parent / release / "open-moves.json").read_text())
+
     async def story() -> None:
-        fleet = await two_open_moves()  # for the clusters, the zone and their fences
+        fleet = await STORIES[release]()  # for the clusters, the zone and their fences
         await fleet.crash()
-        for name, wanted in RECORDED["world"]["replicas"].items():
+        for name, wanted in recorded["world"]["replicas"].items():
             fleet.clusters[name].set_replicas(WEB, wanted, "failover-e1")
-        assert world_of(fleet) == RECORDED["world"]
-        fleet.disk.documents = {key: tuple(value) for key, value in RECORDED["documents"].items()}
-        fleet.disk.journal = [from_plain(JournalEntry, entry) for entry in RECORDED["journal"]]
+        assert world_of(fleet) == recorded["world"]
+        fleet.disk.documents = {key: tuple(value) for key, value in recorded["documents"].items()}
+        fleet.disk.journal = [from_plain(JournalEntry, entry) for entry in recorded["journal"]]
         controller = fleet.boot()
         await fleet.clock.sleep(fleet.policy.fleet.timing.stable_s + 60)
         assert sorted(one["domain"] for one in controller.status()["moves"]) == [

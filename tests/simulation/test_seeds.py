@@ -11,7 +11,7 @@ import pytest
 from failover.execution.guards.rules import RULES
 from failover.lab.simulation import coverage
 from failover.lab.simulation.faults import FAULTS
-from failover.lab.simulation.fleet import SHAPES, shape_of
+from failover.lab.simulation.fleet import SHAPES, TRAITS, shape_of
 from failover.lab.simulation.oracles import ORACLES
 from failover.lab.simulation.player import play, schedule_of
 from failover.lab.simulation.saved_seed import StoryError, read_story, story_of, write_story
@@ -58,7 +58,10 @@ def test_a_file_that_is_no_story_is_refused_with_the_reason(text: str, sentence:
 
 def test_seeds_play_fleets_of_every_size() -> None:
     met = [shape_of(seed) for seed in range(1, 401)]
-    assert {shape_of(seed).name for seed in range(1, 40001)} == set(SHAPES)
+    drawn = {shape_of(seed) for seed in range(1, 40001)}
+    assert drawn <= set(SHAPES.values())
+    assert drawn >= {one for one in SHAPES.values() if not one.trait}
+    assert {one.trait for one in drawn} == {"", *TRAITS}
     sizes = Counter(shape.clusters + shape.vantage_regions for shape in met)
     assert all(count == pytest.approx(133, abs=40) for count in sizes.values())
     assert sum(shape.share < 1 for shape in met) == pytest.approx(120, abs=40)

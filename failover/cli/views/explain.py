@@ -12,6 +12,7 @@ from failover.status.condition import Shown
 from failover.status.document import Application, Cluster, Place, Refusal, Status
 from failover.status.of_automation import paused_by
 from failover.status.of_fleet import of_zones
+from failover.status.off_target import off_target
 from failover.status.outages import domains_of
 from failover.status.records import answers_of
 from failover.status.times import is_current, seconds_of
@@ -241,8 +242,9 @@ def _application(status: Status, item: Application) -> None:
     ready = with_age(status, f"{item['ready']} of {item['wanted']} replicas ready", inspected=True)
     render.paragraph(f"{item['name']}: {ready}")
     render.line(f"  mode {item['mode']}, floor {item['floor']} %, on shortage {item['on_shortage']}")
+    intended = off_target(status, item)
     for cluster in item["clusters"]:
-        _application_in(status, cluster)
+        _application_in(status, cluster, intended.get(cluster["cluster"]))
     if "placement" in item:  # a controller of an earlier version says nothing of it
         _placement(item["placement"])
     for record in item["records"]:
@@ -256,10 +258,11 @@ def _application(status: Status, item: Application) -> None:
         render.paragraph(text, indent="  ")
 
 
-def _application_in(status: Status, item: Place) -> None:
+def _application_in(status: Status, item: Place, intended: int | None = None) -> None:
     """One application in one cluster: ready replicas, its own verdict, the latest reading of its workloads."""
     word = replicas(item["ready"], item["wanted"], item["last_seen"], serves=item["serves"])
     parts = ["never read" if word == "-" else with_age(status, f"{word} ready", inspected=True)]
+    parts += [f"{intended} intended"] if intended is not None else []
     if item["verdict"]:
         parts.append(f"own verdict {with_age(status, item['verdict'])}: {item['sentence']}")
     if item["workloads"]:

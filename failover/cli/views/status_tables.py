@@ -15,6 +15,7 @@ from failover.status.conditions import conditions_of
 from failover.status.document import Cluster, Run, Schedule, Status
 from failover.status.headline import headline_of
 from failover.status.of_automation import because, stale_sentence
+from failover.status.off_target import intended_beside_ready
 from failover.status.outages import NOT_SERVING, OPEN, Outage, domains_of, how_it_ended, outages, reachable
 from failover.status.records import answers_of
 from failover.status.times import inspected_at, is_current
@@ -248,7 +249,8 @@ def _applications(status: Status, *, wide: bool) -> Table:
     for item in status["applications"]:
         whole = item["ready"] >= item["wanted"] and not item.get("unread")
         counts = f"{item['ready']}/{item['wanted']}{UNKNOWN_PART if item.get('unread') else ''}"
-        ready = Coloured(counts, Colour.GREEN if whole else Colour.RED)
+        beside = intended_beside_ready(status, item)
+        ready = Coloured(f"{counts}: {beside}" if beside else counts, Colour.GREEN if whole else Colour.RED)
         for record in item["records"] or (None,):
             name = label_of(record["name"], record["type"]) if record else "-"
             values = (
@@ -263,7 +265,7 @@ def _applications(status: Status, *, wide: bool) -> Table:
                     ", ".join(f"{f['zone']} epoch {f['epoch']}" for f in item["fences"]),
                 ]
             rows.append([*row, values])
-            quiet.append(whole)
+            quiet.append(whole and not beside)
     headings = ["APPLICATION", "MODE", *(["AGE"] if old else []), "READY", "RECORD"]
     headings += ["ON SHORTAGE", "FENCE"] if wide else []
     return Table(headings=[*headings, "ANSWERS"], rows=rows, quiet=quiet, optional=("MODE",))

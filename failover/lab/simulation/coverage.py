@@ -87,6 +87,22 @@ TOO_LONG = {"I4 OnlyAfterTenBadMinutes": "seeds are shorter than ten minutes; `m
 """Oracles that no seed meets."""
 
 
+COMPARING_SEEDS = 300
+COMPARED = {
+    "I44 RestingTotal": 2.0,
+    "I44 RestingDivision": 2.0,
+    "I44 AutoscalersAreAsBefore": 0.025,
+    "I44 ClientsAreServed": 1.9,
+}
+"""Comparisons for each seed that these oracles must really make, in sweeps of `COMPARING_SEEDS` or more. Each excuses some workloads."""
+
+
+def compared_too_seldom(seeds: int, checks: Mapping[str, int]) -> Iterator[str]:
+    """Yield the oracles that excused too much, with their counts."""
+    for label, each in COMPARED.items() if seeds >= COMPARING_SEEDS else ():
+        yield from _missing("oracle", [label], checks, int(each * seeds))
+
+
 def below_the_mark(
     faults: Mapping[str, int],
     verdicts: Mapping[str, int],

@@ -18,6 +18,7 @@ from failover.model.ids import (
     VantageName,
     ZoneName,
 )
+from failover.model.inventory import Autoscaler
 from failover.model.notifier import Notifier, NotifierType
 from failover.model.policy import (
     Application,
@@ -67,6 +68,7 @@ class Shape:
     * `notifies`: the policy has a pager, and a chat as its `otherwise`.
     * `steered`: one application's name has its owner's routing records.
     * `scheduled`: the policy has schedules and a time window, people push its changes, and controllers run every loop.
+    * `trait`: one of `TRAITS`, or none.
     """
 
     name: str
@@ -79,6 +81,7 @@ class Shape:
     notifies: bool = False
     steered: bool = False
     scheduled: bool = False
+    trait: str = ""
 
     def with_limits(self, *, share: float, short: bool) -> "Shape":
         """The same fleet with other limits, which its name shows."""
@@ -105,6 +108,21 @@ class Shape:
         """The same fleet with schedules, a window and pushes. One with manifests stays as it is."""
         return self if self.deploys else replace(self, name=f"{self.name}-scheduled", scheduled=True)
 
+    def with_trait(self, trait: str) -> "Shape":
+        """The same fleet with one of `TRAITS`. A short one has no room for autoscalers."""
+        fits = trait and not (trait == AUTOSCALED and self.short)
+        return replace(self, name=f"{self.name}-{trait}", trait=trait) if fits else self
+
+
+AUTOSCALED, SLOW_PODS, WEIGHTED = TRAITS = ("autoscaled", "slow-pods", "weighted")
+"""Autoscalers size `ledger` under a changing demand; pods take a minute; the first cluster has twice the weight of the others."""
+TRAIT_SHARE = 0.08
+"""Of the seeds, for each trait."""
+MORE_DEPLOYS_SHARE = 0.15
+"""Of the seeds without a remainder of their own: those that have manifests as well."""
+PLAIN_SEEDS = 100
+"""The first seeds have neither: the tests of mutants name the seeds that catch each."""
+AUTOSCALER = Autoscaler(name="api", min_replicas=2, max_replicas=5, resource_version="1")
 
 WHOLE = Shape(
     name="whole",
@@ -143,7 +161,8 @@ SHAPES = {
         size.with_limits(share=share, short=True).with_notifiers(),
     )
     for named in (plain, plain.with_steered_name())
-    for shape in (named, named.with_timetable())
+    for timed in (named, named.with_timetable())
+    for shape in map(timed.with_trait, ("", *TRAITS))
 }
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
@@ -191,14 +210,17 @@ def shape_of(seed: int) -> Shape:
     steered = Random(f"owners/{seed}").random() < STEERED_SHARE  # noqa: S311 - reproducible, not secret
     scheduled = Random(f"timetable/{seed}").random() < SCHEDULED_SHARE  # noqa: S311 - reproducible, not secret
     shape = _plain_shape(seed).with_steered_name() if steered else _plain_shape(seed)
-    return shape.with_timetable() if scheduled else shape
+    drawn = int(Random(f"trait/{seed}").random() / TRAIT_SHARE)  # noqa: S311 - reproducible, not secret
+    trait = TRAITS[drawn] if drawn < len(TRAITS) and seed > PLAIN_SEEDS else ""
+    return (shape.with_timetable() if scheduled else shape).with_trait(trait)
 
 
 def _plain_shape(seed: int) -> Shape:
     size = Random(f"fleet/{seed}").choices((WHOLE, FEW_VANTAGES, SMALL), (1, 1, 1))[0]  # noqa: S311 - reproducible, not secret
     dice = Random(f"rules/{seed}")  # noqa: S311 - reproducible, not secret
     share = dice.choices((1.0, SMALL_SHARE), (0.7, 0.3))[0]
-    if seed % DEPLOYS_EVERY == 0:
+    plain = seed > PLAIN_SEEDS and seed % DEPLOYS_EVERY not in (NOTIFIES_REMAINDER, PARTS_REMAINDER)
+    if seed % DEPLOYS_EVERY == 0 or (plain and Random(f"deploys/{seed}").random() < MORE_DEPLOYS_SHARE):  # noqa: S311 - reproducible, not secret
         return size.with_limits(share=share, short=False).with_manifests()
     shape = size.with_limits(share=share, short=dice.random() < 0.3)
     if seed % DEPLOYS_EVERY == NOTIFIES_REMAINDER:
@@ -231,12 +253,16 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
         ),
     )
     names = tuple(entry.name for entry in clusters)
-    rules = tuple(PlacementRule(cluster=name) for name in names)
+    heavy = names[0] if shape.trait == WEIGHTED else None
+    rules = tuple(PlacementRule(cluster=name, weight=2 if name == heavy else 1) for name in names)
+    even = tuple(PlacementRule(cluster=name) for name in names)
     mode = random.choices((Mode.AUTO, Mode.APPROVE, Mode.RECOMMEND), (0.86, 0.1, 0.04))[0]
     shop = Application(
         name=ApplicationName("shop"),
         mode=mode,
-        workloads=_parts(shape) if shape.parts else (Workload(ref=WEB, placement=rules),),
+        workloads=_parts(shape)
+        if shape.parts
+        else (Workload(ref=WEB, placement=even if shape.deploys else rules),),
         together=shape.parts,
         dns=(_name("shop", names),),
         floor=random.choice((60, 100)),

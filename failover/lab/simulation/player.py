@@ -9,6 +9,8 @@ from collections.abc import Collection, Coroutine, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from failover.lab.simulation.autoscalers import autoscale
+from failover.lab.simulation.fleet import API
 from failover.lab.simulation.settling import follow_status
 from failover.lab.virtual import run_virtual
 from failover.model.ids import StepId
@@ -283,6 +285,8 @@ async def _play_phases(
             STEP_S
         )  # the controller reads its policy before vantages ask for their probes
     world.start_vantages()
+    if world.is_autoscaled(API):
+        world.background_tasks.append(asyncio.ensure_future(autoscale(world)))
     await wait_until_healthy(world)
     if world.folder is not None:
         await deploy_first_version(world)

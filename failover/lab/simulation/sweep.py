@@ -55,10 +55,11 @@ class Sweep:
         return kinds + [f"oracle {one.label()}" for one in ORACLES if not self.checks[one.label()]]
 
     def below_the_mark(self) -> list[str]:
-        """Everything that was exercised too rarely. Only sweeps of at least 1,000 seeds are checked."""
+        """Everything that was exercised too rarely. Sweeps of fewer than 1,000 seeds are checked only for their comparisons."""
+        seldom = list(coverage.compared_too_seldom(self.seeds, self.checks))
         if self.seeds < coverage.SEEDS:
-            return []
-        return list(
+            return seldom
+        return seldom + list(
             coverage.below_the_mark(
                 self.faults, self.verdicts, self.refusals, self.steps, self.checks, self.runs
             )

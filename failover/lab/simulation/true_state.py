@@ -21,12 +21,15 @@ from .controller_processes import ControllerProcess
 from .fault_layers import AttributeOverrides, Layers
 from .fleet import (
     API,
+    AUTOSCALED,
+    AUTOSCALER,
     BATCH,
     BOOKS,
     LARGE,
     MAIN_WORKLOADS,
     PARTS,
     REPLICAS,
+    SLOW_PODS,
     STANDBY,
     TTL_S,
     WEB,
@@ -45,6 +48,7 @@ from .vantages import VantageState
 
 LATENCY_S = 0.02
 """Seconds that a probe takes on a path without faults."""
+SLOW_START_S = 60.0
 
 
 class TrueState:
@@ -122,6 +126,7 @@ class TrueState:
         self.parts = PARTS if shape.parts else ()
         """The workloads without which a cluster serves no client of `shop`; none where it has only one."""
         self._heartbeat_number = 0
+        self.trait = shape.trait
         self._create_workloads_and_records(shape)
 
     def _create_workloads_and_records(self, shape: Shape) -> None:
@@ -129,6 +134,8 @@ class TrueState:
             for ref in (API,) if shape.deploys else (WEB, API):
                 workload = cluster.add(ref, REPLICAS if self._begins_in(name, ref) else 0)
                 workload.requests = LARGE if shape.short else workload.requests
+            cluster.workloads[API].autoscaler = AUTOSCALER if shape.trait == AUTOSCALED else None
+            cluster.ready_s = SLOW_START_S if shape.trait == SLOW_PODS else cluster.ready_s
             for ref in self.parts[1:]:
                 cluster.add(ref, int(self._begins_in(name, ref)))
             if shape.short:
@@ -176,7 +183,7 @@ class TrueState:
         return (REPLICAS if ref in (WEB, API) else 1) * self._begins_in(cluster, ref)
 
     def is_autoscaled(self, ref: WorkloadRef) -> bool:
-        return any(one.workloads[ref].autoscaler for one in self.clusters.values() if ref in one.workloads)
+        return ref == API and self.trait == AUTOSCALED
 
     def demand(self, ref: WorkloadRef) -> int:
         """The replicas of a main workload that clients need: those it began with, except where a person deleted it."""

@@ -49,6 +49,7 @@ def chain(step: ScaleStep, limit: int) -> list[ScaleStep]:
             id=step.id if number == step.after else StepId(f"{step.id.rpartition(':')[0]}:{number}"),
             before=before,
             after=number,
+            autoscaler_max=step.autoscaler_max and max(step.autoscaler_max, number),
             needs=needs,
             reason=f"{step.reason}; at most {limit} at once",
         )

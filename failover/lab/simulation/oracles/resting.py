@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from itertools import product
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.fleet import API, BATCH, BOOKS, REPLICAS, STANDBY, WEB
+from failover.lab.simulation.autoscalers import MANAGER
+from failover.lab.simulation.fleet import API, AUTOSCALER, BATCH, BOOKS, REPLICAS, STANDBY, WEB, WEIGHTED
 from failover.lab.simulation.manifest_folder import SERVER
 from failover.lab.simulation.simulated_targets import RESTORED
 from failover.lab.simulation.world import SimulatedWorld
@@ -21,7 +22,8 @@ from failover.model.policy import WorkloadRef
 from .base import Oracle, Runs
 from .intended import after_commands
 
-OURS, AUTOSCALER = "failover", "horizontal-pod-autoscaler"
+NO_PERSON = ("failover", MANAGER)
+"""The field managers that are ours, or an autoscaler's."""
 Division = dict[ClusterName, set[int]]
 """The numbers at which each cluster may rest. There are several where a person has set a number that we had sent too."""
 
@@ -76,7 +78,7 @@ class RestingOracle(Oracle):
             (at, name, number, manager)
             for name, cluster in self.world.clusters.items()
             for at, one, number, manager in cluster.scaled_by
-            if one == ref and not manager.startswith((OURS, AUTOSCALER))
+            if one == ref and not manager.startswith(NO_PERSON)
         )
         return sorted(found)
 
@@ -112,6 +114,7 @@ class RestingOracle(Oracle):
         uneven = (
             any(number not in (0, REPLICAS) for number in self.began[ref].values())
             or world.steered is not None
+            or world.trait == WEIGHTED
         )
         return not divided or not (ref in self.moved or (edited and uneven))
 
@@ -170,4 +173,37 @@ class RestingDivision(RestingOracle):
         }
 
 
-RESTING = (RestingTotal, RestingDivision)
+class AutoscalersAreAsBefore(Oracle):
+    invariant, about = (
+        "I44",
+        "once the fleet has settled, autoscalers have their former limits, and each of their workloads runs",
+    )
+
+    def unsettled(self) -> list[str]:
+        world, found = self.world, list[str]()
+        for name, cluster in (
+            world.clusters.items() if world.is_autoscaled(API) and not world.lost_runs else ()
+        ):
+            workload = cluster.workloads[API]
+            assert workload.autoscaler is not None
+            limits = (workload.autoscaler.min_replicas, workload.autoscaler.max_replicas)
+            if limits != (AUTOSCALER.min_replicas, AUTOSCALER.max_replicas):
+                found.append(f"the autoscaler of {API} in {name} has the limits {limits}")
+            by_people = any(
+                ref == API and not who.startswith(NO_PERSON) for _, ref, _, who in cluster.scaled_by
+            )
+            if (
+                not by_people
+                and not world.ever_left_out
+                and bool(workload.wanted) != bool(world.first_replicas(name, API))
+            ):
+                found.append(f"{API} has {workload.wanted} replicas in {name}")
+        return found
+
+    def settled(self, typed: Sequence[str]) -> None:
+        self.checked += self.world.is_autoscaled(API) and not self.world.lost_runs
+        for sentence in self.unsettled():
+            self.violated(self.world.mono, f"{sentence}, {after_commands(typed)}")
+
+
+RESTING = (RestingTotal, RestingDivision, AutoscalersAreAsBefore)

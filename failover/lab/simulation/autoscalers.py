@@ -1,0 +1,36 @@
+"""Plays HorizontalPodAutoscalers under a demand that rises and falls: each follows the clients that its cluster gets."""
+
+from collections import defaultdict, deque
+from math import ceil, sin
+
+from failover.lab.simulation.fleet import API
+from failover.lab.simulation.lost_requests import answered_shares
+from failover.lab.simulation.true_state import TrueState
+from failover.model.ids import ClusterName
+
+EVERY_S = 15.0
+"""Kubernetes' own period."""
+STABILIZATION = 8
+"""Periods for which a higher recommendation keeps its replicas: two minutes, for Kubernetes' five."""
+RISE, PERIOD_S = 0.25, 40.0
+"""The demand rises to a quarter above its first value, and falls back, about every four minutes."""
+MANAGER = "horizontal-pod-autoscaler"
+
+
+async def autoscale(world: TrueState) -> None:
+    """Never ends. An autoscaler leaves a workload at 0 replicas alone."""
+    recent: defaultdict[ClusterName, deque[int]] = defaultdict(lambda: deque(maxlen=STABILIZATION))
+    while True:
+        load = world.demand(API) * (1 + RISE * max(0.0, sin(world.mono / PERIOD_S)))
+        shares = answered_shares(world, "ledger")
+        for name, cluster in world.clusters.items():
+            workload = cluster.workloads.get(API)
+            if world.is_dead(name) or workload is None or workload.autoscaler is None or not workload.wanted:
+                continue
+            recent[name].extend([workload.wanted] if not recent[name] else [])
+            recent[name].append(ceil(load * shares.get(name, 0.0) - 0.01) if world.serves(name) else 0)
+            limits = workload.autoscaler
+            wanted = max(limits.min_replicas, min(limits.max_replicas, max(recent[name])))
+            if wanted != workload.wanted:
+                cluster.set_replicas(API, wanted, MANAGER)
+        await world.clock.sleep(EVERY_S)

@@ -1,0 +1,27 @@
+"""Finds the clusters in which an application runs other replicas than its target, for every screen that shows replicas."""
+
+from failover.model.text import some
+from failover.status.document import Application, Status
+
+
+def off_target(status: Status, item: Application) -> dict[str, int]:
+    """The intended replicas of each cluster that asks for another number. Without a difference there is none, as during a run."""
+    intended = item.get("intended")
+    if not intended or all(one["application"] != item["name"] for one in status.get("differences", ())):
+        return {}
+    target = intended.get("target", {})
+    return {
+        one["cluster"]: target[one["cluster"]]
+        for one in item["clusters"]
+        if one["wanted"] is not None and target.get(one["cluster"], one["wanted"]) != one["wanted"]
+    }
+
+
+def intended_beside_ready(status: Status, item: Application) -> str:
+    """`south-1 8 (4 intended)`; "" if every cluster is at its target."""
+    found, ready = off_target(status, item), {one["cluster"]: one["ready"] for one in item["clusters"]}
+    return (
+        some([f"{name} {ready[name]} ({count} intended)" for name, count in found.items()], 3)
+        if found
+        else ""
+    )
