@@ -119,8 +119,10 @@ def _as_served(
     changed = clients.after(traffic.changes)
     for move in moves:
         need = need_of(fleet, application, move.workload, move.loss.demand)
-        after = service(application, changed, need, dict(move.credited))
-        before = service(application, clients, need, {row.cluster: row.ready for row in move.placements})
+        after = service(changed, need, dict(move.credited), floor=application.floor)
+        before = service(
+            clients, need, {row.cluster: row.ready for row in move.placements}, floor=application.floor
+        )
         if short := {name: least for name, least in after.starved(before).items() if fleet.credited(name)}:
             starved[move.workload.ref] = short
         found.append(move.serving(after))
@@ -409,7 +411,7 @@ def _carry(fleet: FleetView, application: Application, move: Move, clusters: Col
     need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
     after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
     shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
-    return service_at(application, clients_in(fleet, application), need, after, shares).keeps(
+    return service_at(clients_in(fleet, application), need, after, shares, floor=application.floor).keeps(
         application.floor
     )
 

@@ -77,14 +77,12 @@ class Service:
         return found
 
 
-def service(application: Application, clients: Clients, need: Need, ready: Ready) -> Service:
+def service(clients: Clients, need: Need, ready: Ready, *, floor: int) -> Service:
     """`ready`: the replicas in the clusters that serve."""
-    return service_at(application, clients, need, ready, clients.shares(need.resting))
+    return service_at(clients, need, ready, clients.shares(need.resting), floor=floor)
 
 
-def service_at(
-    application: Application, clients: Clients, need: Need, ready: Ready, shares: Shares
-) -> Service:
+def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, floor: int) -> Service:
     """The same for the shares that the names are yet to have."""
     if not (need.follows_names and clients.known):
         return Service(ready=ready, demand=need.demand, shares={}, needed={}, least={})
@@ -100,7 +98,7 @@ def service_at(
     rest = max(
         need.demand - sum(idle.values()), min(need.demand, sum(need.resting.get(name, 0) for name in at_rest))
     )
-    demand = min(max(demand, rest), rest * 100 // max(1, application.floor))
+    demand = min(max(demand, rest), rest * 100 // max(1, floor))
     needed = {name: share * rest for name, share in shares.items()} if rest else {}
     least = {
         name: ceil(count * min(LEAST_READY, _at_rest(need, name, at_rest, rest)))

@@ -4,8 +4,8 @@ import json
 
 from failover.lab.virtual import run_virtual
 from failover.model.codec import to_plain
+from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.plan import RunKind
-from failover.model.policy import AddReplicas, GuardSettings
 from tests.controller.test_region_loss_in_virtual_time import runs
 from tests.support.policies import WEB
 from tests.support.twin_fleet import TwinFleet

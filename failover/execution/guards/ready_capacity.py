@@ -53,14 +53,16 @@ def capacity_floor_refusal(
         if (only and ref not in only) or not any(row.workload == ref for row in rows):
             continue
         ready = {row.cluster: _ready_replicas(row, need, situation) for row in staying if counts(row.cluster)}
-        after = service(application, reading.clients.after(changes), need, ready)
+        after = service(reading.clients.after(changes), need, ready, floor=application.floor)
         demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
         if after.capacity * 100 < application.floor * demand:
             yield _below_floor(application, after, staying, situation, without)
             return
         if changes and not plan.run_kind.answers_loss:
             had = {row.cluster: row.ready for row in rows if row.workload == ref}
-            for name, least in after.starved(service(application, reading.clients, need, had)).items():
+            for name, least in after.starved(
+                service(reading.clients, need, had, floor=application.floor)
+            ).items():
                 sentence = f"{name} would have {ready.get(name, 0)} ready replicas of {ref} for {round(100 * after.shares[name])} % of the clients, who need at least {least}"
                 yield refuse("capacity-floor", sentence, name, application=application.name)
                 return

@@ -155,7 +155,10 @@ def _below_floor(fleet: FleetView, application: Application, targets: Targets, r
     for target in (one for one in targets.values() if serving and not one.single):
         need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
         found = service(
-            application, clients, replace(need, demand=min(need.demand, target.replicas.total)), target.goal
+            clients,
+            replace(need, demand=min(need.demand, target.replicas.total)),
+            target.goal,
+            floor=application.floor,
         )
         if not found.keeps(application.floor):
             refusal = Refusal(

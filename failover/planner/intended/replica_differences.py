@@ -41,7 +41,7 @@ def starved_clusters(fleet: FleetView, application: Application, targets: Target
             for name, state in states.items()
         }
         need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
-        found = service(application, clients_in(fleet, application), need, ready)
+        found = service(clients_in(fleet, application), need, ready, floor=application.floor)
         for name in sorted(found.starved().keys() & states.keys()):
             if target.others_away or name in target.stuck:
                 yield Starved(

@@ -23,7 +23,9 @@ def service_of(
     need = replace(need, demand=min(need.demand, target.replicas.total))
     ready = {name: goal - min(goal, target.stuck.get(name, 0)) for name, goal in target.goal.items()}
     present = {name: resting.get(name, 0) for name in reached}
-    return service_at(application, clients, need, ready, clients.resting_shares(present, beside=reached))
+    return service_at(
+        clients, need, ready, clients.resting_shares(present, beside=reached), floor=application.floor
+    )
 
 
 def follow_clients(

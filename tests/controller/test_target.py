@@ -1,0 +1,67 @@
+"""The controller shows the target, reaches it, and keeps clients from waiting for busy API servers. The twins are the witnesses."""
+
+from failover.lab.virtual import run_virtual
+from failover.model.guard_settings import AddReplicas, GuardSettings
+from failover.model.policy import OnShortage
+from failover.status.off_target import intended_beside_ready
+from tests.controller.test_intended_state import ended, start, told, wanted
+from tests.controller.test_preparation import a_fleet
+from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.policies import NAME, WEB
+
+
+def test_stuck_replicas_page_while_clients_fail_and_a_sync_moves_them() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        west = fleet.clusters["west-1"]
+        west.faults.no_node = True
+        west.set_replicas(WEB, 1, "kubectl")
+        west.set_replicas(WEB, 6, "kubectl")
+        await fleet.until(lambda: "uneven" in fleet.log.pages, seconds=120)
+        assert told(fleet)[1]["stuck-replicas"] == "warn"
+        status = fleet.controller.status()
+        assert "west-1 1 (0 intended)" in intended_beside_ready(status, status["applications"][0])
+        await start(fleet, "sync")
+        await ended(fleet)
+        assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([9, 9, 0], 2)
+        assert told(fleet) == ("OK", {})
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_replicas_of_ours_that_the_journal_does_not_know_are_a_surplus() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet(
+            guards=GuardSettings(changes_per_second=100.0, add_replicas=AddReplicas.ON_VERDICT)
+        )
+        for kind in ("drain", "failback"):
+            await start(fleet, kind, domain="region/west", overrides=["not-stable"])
+            await ended(fleet)
+        fleet.clusters["north-1"].set_replicas(WEB, 9, "failover-e7")
+        fleet.clusters["south-1"].set_replicas(WEB, 7, "kubectl")
+        await fleet.clock.sleep(40)
+        assert told(fleet) == ("WARNING", {"surplus-replicas": "warn"})
+        await start(fleet, "sync")
+        await ended(fleet)
+        assert wanted(fleet) == [6, 7, 6]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_clients_do_not_wait_for_a_new_reading_of_replicas_that_are_ready() -> None:
+    async def story() -> None:
+        fleet = await a_fleet(on_shortage=OnShortage.PARTIAL)
+        for cluster in fleet.clusters.values():
+            cluster.ready_s = 1.0
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: wanted(fleet)[1:] == [9, 9], seconds=40)
+        await fleet.until(lambda: fleet.controller.context.observed.ready_at("west-1", WEB) == 9, seconds=20)
+        for port in fleet.controller.context.ports.clusters.values():
+            port._latency_s = 4.0
+        await fleet.until(lambda: runs(fleet)[-1].plan.run_kind.answers_loss, seconds=60)
+        await fleet.until(lambda: len(fleet.addresses("example-test", NAME)) == 2, seconds=1)
+        await fleet.stop()
+
+    run_virtual(story())

@@ -1,0 +1,164 @@
+"""The target follows from the policy, the resting replicas, the open moves and the present fleet, whatever ran before."""
+
+from dataclasses import replace
+from itertools import permutations
+
+import pytest
+
+from failover.model.ids import ClusterName
+from failover.model.plan import RunKind
+from failover.model.policy import Mode, OnShortage, PlacementRule
+from failover.model.verdict import VerdictKind
+from failover.planner.intended.differences import compare
+from tests.planner.fleet import EAST, NORTH, THREE, WEST, placed
+from tests.planner.whole.stage import App, Part, Stage
+
+FIVE = (*THREE, ClusterName("south"), ClusterName("center"))
+
+
+def shop(replicas: int = 12, clusters: tuple[ClusterName, ...] = THREE) -> Stage:
+    app = App((Part("web", replicas),), rules=placed(*clusters))
+    return Stage([app], room=dict.fromkeys(clusters, 100)).start()
+
+
+def running(stage: Stage, application: str = "shop") -> dict[str, int]:
+    return {name: row[0] for name, row in stage.table(application).items()}
+
+
+def differences(stage: Stage) -> list[str]:
+    return [one.code for _, some in compare(stage.snapshot, stage.policy).values() for one in some]
+
+
+def edited(stage: Stage, **more: object) -> Stage:
+    stage.apps[0] = replace(stage.apps[0], **more)
+    return stage
+
+
+def test_a_deploy_while_two_clusters_are_down_leaves_no_lopsided_fleet() -> None:
+    stage = shop()
+    stage.kinds |= dict.fromkeys((EAST, NORTH), VerdictKind.DOWN)
+    stage.deploy()
+    stage.kinds.clear()
+    assert (running(stage), differences(stage)) == ({EAST: 4, NORTH: 4, WEST: 12}, ["surplus-replicas"])
+    stage.sync()
+    assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 4), [])
+
+
+def test_replicas_that_were_scaled_by_hand_before_the_move_return() -> None:
+    stage = shop().set(EAST, 9)
+    assert differences(stage) == []
+    stage.drain(EAST)
+    stage.fail_back(EAST)
+    assert (running(stage), differences(stage)) == ({EAST: 9, NORTH: 4, WEST: 4}, [])
+    assert not stage.snapshot.resting, "the record is forgotten"
+
+
+def test_a_number_that_a_person_sets_during_a_move_asks_for_no_other_change() -> None:
+    stage = shop()
+    stage.lose(EAST)
+    stage.set(NORTH, 7)
+    assert differences(stage) == []
+    assert stage.plan(RunKind.EVACUATION, EAST).is_empty
+    stage.fail_back(EAST)
+    assert running(stage) == {EAST: 4, NORTH: 7, WEST: 4}
+
+
+def test_stopping_the_duplicates_of_a_lost_cluster_does_not_lower_the_total() -> None:
+    stage = shop()
+    stage.lose(EAST)
+    stage.set(EAST, 0).fail_back(EAST)
+    assert running(stage) == dict.fromkeys(THREE, 4)
+
+
+def test_after_a_deploy_during_a_move_the_replicas_rest_by_the_total_and_the_placement() -> None:
+    stage = shop().set(WEST, 8)
+    stage.lose(EAST)
+    edited(stage, parts=(Part("web", 18),)).deploy()
+    stage.fail_back(EAST)
+    assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 6), [])
+
+
+def test_after_an_edit_of_the_weights_during_a_move_likewise_and_in_a_quiet_fleet_not() -> None:
+    heavy = (PlacementRule(cluster=EAST, weight=2), *placed(NORTH, WEST))
+    assert differences(edited(shop(), rules=heavy)) == []
+    stage = shop()
+    stage.lose(EAST)
+    edited(stage, rules=heavy).fail_back(EAST)
+    assert running(stage) == {EAST: 6, NORTH: 3, WEST: 3}
+
+
+@pytest.mark.parametrize("order", list(permutations(THREE)))
+def test_equal_open_moves_give_equal_replicas_in_whichever_order_they_came(
+    order: tuple[ClusterName, ...],
+) -> None:
+    stage = shop(20, FIVE)
+    for name in order:
+        stage.drain(name)
+    for name in (one for one in reversed(order) if one != EAST):
+        stage.fail_back(name)
+    assert running(stage) == dict.fromkeys(FIVE[1:], 5)
+
+
+def test_a_cluster_that_returns_while_others_are_away_gets_the_replicas_that_its_clients_need() -> None:
+    stage = shop(20, FIVE)
+    stage.lose(*FIVE[:4])
+    stage.fail_back(EAST)
+    assert running(stage)[EAST] == running(stage)["center"] == 10
+
+
+def test_stuck_replicas_move_by_a_sync_and_do_not_move_back() -> None:
+    stage = shop(18)
+    place = (EAST, stage.apps[0].ref(stage.apps[0].parts[0]))
+    stage.stuck.add(place)
+    stage.ready[place] = 4
+    assert differences(stage) == ["stuck-replicas"]
+    stage.sync()
+    assert (running(stage), differences(stage)) == ({EAST: 4, NORTH: 7, WEST: 7}, [])
+
+
+def test_a_cluster_with_too_few_replicas_that_start_leaves_the_name() -> None:
+    stage = shop(18)
+    place = (EAST, stage.apps[0].ref(stage.apps[0].parts[0]))
+    stage.stuck.add(place)
+    stage.ready[place] = 1
+    stage.sync()
+    assert (running(stage), stage.published["shop"]) == ({NORTH: 9, WEST: 9}, {NORTH, WEST})
+
+
+def two_in_a_full_fleet() -> Stage:
+    rules = {"mode": Mode.AUTO, "floor": 50}
+    first = App((Part("web", 12),), more={**rules, "tier": 1, "on_shortage": OnShortage.SHED})
+    second = App((Part("web", 12),), name="blog", more={**rules, "tier": 2})
+    return Stage([first, second], room=dict.fromkeys(THREE, 8)).start()
+
+
+def test_what_was_shed_stays_in_the_total_and_returns_with_the_failback() -> None:
+    stage = two_in_a_full_fleet()
+    stage.lose(EAST)
+    assert running(stage, "blog") == {EAST: 4, NORTH: 2, WEST: 2}
+    assert compare(stage.snapshot, stage.policy)[stage.apps[1].application.name][0].replicas == {
+        stage.apps[1].ref(stage.apps[1].parts[0]): 12
+    }
+    stage.fail_back(EAST)
+    assert running(stage) == running(stage, "blog") == dict.fromkeys(THREE, 4)
+
+
+def test_two_applications_cannot_hold_each_others_room() -> None:
+    stage = two_in_a_full_fleet()
+    stage.room = dict.fromkeys(THREE, 100)
+    for cluster, name, substitute in ((EAST, "shop", NORTH), (NORTH, "blog", EAST)):
+        stage.cordoned = set(THREE) - {cluster, substitute}
+        stage.carry_out(
+            stage.plan(
+                RunKind.DRAIN, cluster, by_person=True, applications=(name,), overrides=("capacity-floor",)
+            )
+        )
+    stage.cordoned, stage.room = set(), dict.fromkeys(THREE, 8)
+    assert (running(stage), running(stage, "blog")) == ({NORTH: 8, WEST: 4}, {EAST: 8, WEST: 4})
+    for cluster in (EAST, NORTH):
+        stage.fail_back(cluster)
+    for _ in range(4):
+        stage.sync()
+        assert all(stage.used(name) <= 8 for name in THREE)
+    assert running(stage) == running(stage, "blog") == dict.fromkeys(THREE, 4)
+    assert (stage.published, differences(stage)) == (dict.fromkeys(("shop", "blog"), set(THREE)), [])
