@@ -58,6 +58,8 @@ class RestingRecord:
     """Of our last change. An older reading does not show it."""
     since: datetime | None = None
     """Of our first change."""
+    replaced: int | None = None
+    """Our last number, where a plan has found another one. That reading may have come from a stale cache."""
 
     @property
     def standing(self) -> int:

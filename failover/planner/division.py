@@ -14,6 +14,7 @@ from failover.planner.objects.residents import companions, is_resident
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
+from failover.planner.target.resting import resting_of
 from failover.planner.together.groups import Group, groups_of, published_in, runs_in_each, wanted
 from failover.planner.together.placing import place_together
 from failover.planner.together.torn import torn_clusters, torn_sentence
@@ -191,6 +192,8 @@ def _case(
         for name, one in candidates(fleet, application, workload, targets, notes).items()
         if name in item.before and name not in item.frozen
     }
+    if not (single or item.each):
+        more = max(more, _below_rest(fleet, application, item, found))
     runs_in = _writer_runs_in(fleet, application, workload) if single else []
     left_behind = [name for name in runs_in if name not in item.before]
     told = (
@@ -206,6 +209,16 @@ def _case(
         candidates=_for_writer(runs_in, found, first=group is None) if single else found,
         notes=tuple(told),
     )
+
+
+def _below_rest(
+    fleet: FleetView, application: Application, item: Division, clusters: Collection[ClusterName]
+) -> int:
+    """The resting replicas that these clusters lack while substitutes run elsewhere. They are placed, and the substitutes go."""
+    replicas = resting_of(fleet, application).get(item.workload.ref)
+    if replicas is None or replicas.total != item.written:
+        return 0
+    return sum(max(0, -replicas.at(name).added) for name in clusters)
 
 
 def _writer_runs_in(fleet: FleetView, application: Application, workload: Workload) -> list[ClusterName]:
@@ -237,11 +250,14 @@ def _settled(
             for name, replicas in item.after.items()
         }
         added = sum(after.values()) - sum(item.after.values())
+        unplaced = case.loss.replicas - added
+        if item.written is not None and not item.each:
+            unplaced = min(unplaced, item.written - sum(after.values()))
         new_nodes = placed.on_new_nodes.get(case.key, {})
         item = replace(
             item,
             after=after,
-            unplaced=max(0, case.loss.replicas - added),
+            unplaced=max(0, unplaced),
             on_new_nodes=new_nodes,
             notes=case.notes,
         )

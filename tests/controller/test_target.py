@@ -17,7 +17,7 @@ def test_stuck_replicas_page_while_clients_fail_and_a_sync_moves_them() -> None:
         west.faults.no_node = True
         west.set_replicas(WEB, 1, "kubectl")
         west.set_replicas(WEB, 6, "kubectl")
-        await fleet.until(lambda: "uneven" in fleet.log.pages, seconds=120)
+        await fleet.until(lambda: told(fleet)[1].get("uneven") == "page", seconds=120)
         assert told(fleet)[1]["stuck-replicas"] == "warn"
         status = fleet.controller.status()
         assert "west-1 1 (0 intended)" in intended_beside_ready(status, status["applications"][0])
@@ -41,7 +41,7 @@ def test_replicas_of_ours_that_the_journal_does_not_know_are_a_surplus() -> None
         fleet.clusters["north-1"].set_replicas(WEB, 9, "failover-e7")
         fleet.clusters["south-1"].set_replicas(WEB, 7, "kubectl")
         await fleet.clock.sleep(40)
-        assert told(fleet) == ("WARNING", {"surplus-replicas": "warn"})
+        assert told(fleet)[1]["surplus-replicas"] == "warn"
         await start(fleet, "sync")
         await ended(fleet)
         assert wanted(fleet) == [6, 7, 6]

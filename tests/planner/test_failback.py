@@ -324,9 +324,9 @@ def test_only_what_landed_is_given_back() -> None:
     assert totals(made) == {"east": (9, 6), "north": (6, 6), "west": (6, 6)}
 
 
-def test_half_a_region_that_returns_takes_back_its_half() -> None:
+def test_half_a_region_that_returns_takes_its_share_of_all_replicas() -> None:
     world = World(entries=[entry("east"), entry("north", region="far"), entry("west", region="far")])
     world.finished(world.lose("north", "west")).judge("west", VerdictKind.HEALTHY)
     made = back(world)
-    assert totals(made)["east"] == (18, 12)
+    assert (totals(made)["east"], totals(made)["west"]) == ((18, 9), (6, 9))
     assert made.undoes == ()

@@ -44,6 +44,16 @@ def test_a_deploy_while_two_clusters_are_down_leaves_no_lopsided_fleet() -> None
     assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 4), [])
 
 
+def test_a_deploy_brings_back_the_resting_replicas_that_a_cluster_lacks() -> None:
+    stage = shop()
+    stage.kinds[EAST] = VerdictKind.DOWN
+    stage.set(EAST, 0).deploy()
+    stage.kinds.clear()
+    assert running(stage) == {NORTH: 6, WEST: 6}
+    stage.deploy()
+    assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 4), [])
+
+
 def test_replicas_that_were_scaled_by_hand_before_the_move_return() -> None:
     stage = shop().set(EAST, 9)
     assert differences(stage) == []
@@ -94,7 +104,9 @@ def test_equal_open_moves_give_equal_replicas_in_whichever_order_they_came(
     stage = shop(20, FIVE)
     for name in order:
         stage.drain(name)
+        stage.cordoned.add(name)
     for name in (one for one in reversed(order) if one != EAST):
+        stage.cordoned.remove(name)
         stage.fail_back(name)
     assert running(stage) == dict.fromkeys(FIVE[1:], 5)
 
@@ -161,4 +173,4 @@ def test_two_applications_cannot_hold_each_others_room() -> None:
         stage.sync()
         assert all(stage.used(name) <= 8 for name in THREE)
     assert running(stage) == running(stage, "blog") == dict.fromkeys(THREE, 4)
-    assert (stage.published, differences(stage)) == (dict.fromkeys(("shop", "blog"), set(THREE)), [])
+    assert (stage.published, differences(stage)) == ({"shop": set(THREE), "blog": set(THREE)}, [])

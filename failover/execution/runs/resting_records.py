@@ -73,7 +73,12 @@ def _record(found: Records, run: Run) -> None:
 
 def _recorded(known: RestingRecord | None, row: RestingReplicas, run: RunId) -> RestingRecord:
     if known is None or row.found is not None:
-        return RestingRecord(resting=row, run=run, set_to=row.replicas if row.found is None else row.found)
+        return RestingRecord(
+            resting=row,
+            run=run,
+            set_to=row.replicas if row.found is None else row.found,
+            replaced=known.set_to if known is not None and known.changed_at is not None else None,
+        )
     return replace(known, resting=row, run=run, unsure=())
 
 
@@ -92,7 +97,11 @@ def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
         if landed:
             return replace(known, limits=limits, unsure=())
         return replace(known, limits=limits or known.limits, unsure=(before, step.after))
-    if before and not known.resting.autoscaled and before not in (known.set_to, *known.unsure):
+    if (
+        before
+        and not known.resting.autoscaled
+        and before not in (known.set_to, known.replaced, *known.unsure)
+    ):
         known = replace(known, resting=replace(known.resting, replicas=before), set_to=before)
     return (
         replace(known, set_to=step.after, unsure=())

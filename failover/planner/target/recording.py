@@ -63,7 +63,7 @@ def _rebalanced(item: WorkloadReplicas, part: ApplicationPlan) -> WorkloadReplic
 def _deployed(fleet: FleetView, application: Application, resting: Resting, part: ApplicationPlan) -> Resting:
     """In a quiet fleet the replicas rest where the deploy puts them. During a move they follow from the total and the placement.
 
-    A cluster that cannot take its resting replicas just now keeps them, while the total stays the same.
+    While the total stays the same, a workload that is not at rest keeps its record.
     """
     quiet = not any(
         (name, application.name) in fleet.snapshot.away or fleet.kind(name).no_longer_serves
@@ -78,15 +78,11 @@ def _deployed(fleet: FleetView, application: Application, resting: Resting, part
             found[ref] = item.with_resting(
                 {name: max(count, item.at(name).resting) for name, count in started.items()}
             )
-        elif not quiet:
+        elif not quiet or (part.held_back and item.total != released.replicas):
             unpinned = {name: replace(one, by_person=False) for name, one in item.clusters.items()}
             found[ref], totals[ref] = replace(item, clusters=unpinned), released.replicas
             found[ref] = found[ref] if item.total else found[ref].with_resting(after)
-        elif item.total != released.replicas or all(
-            after.get(name, one.current) >= one.resting
-            for name, one in item.clusters.items()
-            if one.added < 0
-        ):
+        elif item.total != released.replicas or not any(one.added for one in item.clusters.values()):
             placed = {
                 rule.cluster: after.get(rule.cluster, item.at(rule.cluster).resting)
                 for rule in item.workload.placement

@@ -140,7 +140,7 @@ def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
     placed = {rule.cluster for rule in item.workload.placement}
     digests = {one.resting.placement for name, one in records.items() if name in placed}
     unrecorded = (fleet.read_state(name, item.workload.ref) for name in placed - records.keys())
-    came_back = any(state is not None and state.wanted and is_ours(state.managers) for state in unrecorded)
+    came_back = any(state is None or (state.wanted and is_ours(state.managers)) for state in unrecorded)
     if (came_back or UNDIVIDED in digests) and (written := written_total(fleet, item.workload)) is not None:
         return written
     departed = any(one.resting.replicas for name, one in records.items() if name not in placed)

@@ -31,18 +31,20 @@ def service_of(
 def follow_clients(
     fleet: FleetView, application: Application, targets: Targets, reached: Collection[ClusterName], room: Room
 ) -> None:
-    """While clusters are away, gives one that has too few replicas for its clients its share of the substitutes."""
+    """While clusters are away, gives its share of the substitutes to one that returns, or has too few replicas for its clients."""
     for target in (one for one in targets.values() if one.others_away and not one.single):
         if not (target.counted or homes_of(fleet)) or application.name in fleet.unproven:
             continue
         found = service_of(fleet, application, target, [name for name in reached if target.goal.get(name)])
         starved = found.starved()
         able = candidates(fleet, application, target.workload, room.refusals, {}) if starved else {}
+        shares = {name: int(found.needed[name]) for name in homes_of(fleet) & found.needed.keys()}
         for name, least in starved.items():
+            shares[name] = max(least, min(int(found.needed[name]), ceil(least * 3 / 2)))
+        for name, wanted in sorted(shares.items()):
             state = fleet.state(name, target.ref)
             if state is None or name in target.stuck or not (name in able or name in homes_of(fleet)):
                 continue
             limit = next(rule.max_replicas for rule in target.workload.placement if rule.cluster == name)
-            wanted = max(least, min(int(found.needed[name]), ceil(least * 3 / 2)))
             more = min(wanted, wanted if limit is None else limit) - target.goal[name]
             target.goal[name] += room.take(name, target.workload, state, max(0, more))

@@ -14,7 +14,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, WorkloadRef
 from failover.model.steps import Phase, ScaleStep, Step, WaitReadyStep
 
-from .base import DECISION_DELAY_S, UNPLANNED, Oracle, Runs, TrackedRun
+from .base import DECISION_DELAY_S, RECENT_READING_S, UNPLANNED, Oracle, Runs, TrackedRun
 from .shedding import ShedsForTheEarlier
 
 HOUR_S, DAY_S = 3600.0, 86400.0
@@ -314,6 +314,8 @@ class AddBeforeRemove(Oracle):
                     ref, self._answered_at(cluster) - DECISION_DELAY_S
                 )
                 silent += count - min(known, count)
+            elif run.plan.run_kind in UNPLANNED and step.enough and step.patience_s:
+                known = self.world.clusters[cluster].ready_since(ref, event.at - RECENT_READING_S)
             else:
                 known = self._recently_ready(cluster, ref)
             ready += min(known, count)
