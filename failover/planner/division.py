@@ -192,8 +192,11 @@ def _case(
         for name, one in candidates(fleet, application, workload, targets, notes).items()
         if name in item.before and name not in item.frozen
     }
-    if not (single or item.each):
-        more = max(more, _below_rest(fleet, application, item, found))
+    if not single:
+        short = _below_rest(fleet, application, item, found)
+        more = max(more, sum(resting - item.after[name] for name, resting in short.items()))
+        for name, resting in short.items():
+            found[name] = (replace(found[name][0], min_replicas=resting), found[name][1])
     runs_in = _writer_runs_in(fleet, application, workload) if single else []
     left_behind = [name for name in runs_in if name not in item.before]
     told = (
@@ -211,14 +214,25 @@ def _case(
     )
 
 
-def _below_rest(
-    fleet: FleetView, application: Application, item: Division, clusters: Collection[ClusterName]
-) -> int:
-    """The resting replicas that these clusters lack while substitutes run elsewhere. They are placed, and the substitutes go."""
+def _off_rest(fleet: FleetView, application: Application, item: Division) -> Mapping[ClusterName, int]:
+    """The resting replicas of a workload that runs have moved, if the deploy leaves its total as it is. The deploy steps towards them."""
     replicas = resting_of(fleet, application).get(item.workload.ref)
-    if replicas is None or replicas.total != item.written:
-        return 0
-    return sum(max(0, -replicas.at(name).added) for name in clusters)
+    if replicas is None or item.each or replicas.total != item.written:
+        return {}
+    return replicas.resting if any(one.added for one in replicas.clusters.values()) else {}
+
+
+def _below_rest(
+    fleet: FleetView, application: Application, item: Division, found: Candidates
+) -> dict[ClusterName, int]:
+    """The resting replicas of those candidates that run fewer, within the limits of their rules."""
+    resting = _off_rest(fleet, application, item)
+    return {
+        name: count
+        for name, (rule, _) in found.items()
+        if max(item.after[name], rule.min_replicas) < (count := resting.get(name, 0))
+        and (rule.max_replicas is None or count <= rule.max_replicas)
+    }
 
 
 def _writer_runs_in(fleet: FleetView, application: Application, workload: Workload) -> list[ClusterName]:
@@ -274,17 +288,18 @@ def _settled(
     if item.each:
         capped = {name: min(item.after[name], item.written or 0) for name in open_to}
         return replace(item, after={**item.after, **capped})
-    return replace(item, after=_less(item, open_to, least=least))
+    return replace(item, after=_less(item, open_to, _off_rest(fleet, application, item), least=least))
 
 
-def _less(item: Division, open_to: Sequence[ClusterName], *, least: int) -> dict[ClusterName, int]:
-    """Takes surplus replicas away, one by one where a cluster is furthest above its share. Each keeps `least`."""
+def _less(
+    item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
+) -> dict[ClusterName, int]:
+    """Takes surplus replicas away, one by one where a cluster is furthest above its share. Each keeps `least`, and its `resting` ones."""
     after = dict(item.after)
     rules = {rule.cluster: rule for rule in item.workload.placement}
     for _ in range(sum(after.values()) - (item.written or 0)):
-        able = [name for name in open_to if after[name] > max(least, rules[name].min_replicas)] or [
-            name for name in open_to if after[name] > least
-        ]
+        above = [name for name in open_to if after[name] > max(least, resting.get(name, 0))]
+        able = [name for name in above if after[name] > rules[name].min_replicas] or above
         if not able:
             break
         fullest = max(able, key=lambda name: (_pressure(rules[name], after[name]), name))

@@ -8,7 +8,7 @@ from failover.execution.guards.ready_capacity import capacity_floor_refusal, unp
 from failover.execution.guards.rules import refuse
 from failover.model.changes import Intent, RecordsChange
 from failover.model.dns_names import absolute_name, canonical_value
-from failover.model.ids import ApplicationName, Subject, ZoneName
+from failover.model.ids import Subject, ZoneName
 from failover.model.journal import Run
 from failover.model.owned_names import not_adopted
 from failover.model.plan import Plan, RunKind
@@ -242,11 +242,11 @@ def _may_leave(
         return entry.name in run.plan.sources
     name = _dns_name(item, application)
     if kind is RunKind.REBALANCE or name is None:
-        return _left_without_replicas(entry, application.name, run)
+        return _left_without_replicas(entry, application, run)
     if (
         name.publish is Publish.FIRST
         or name.record_type is RecordType.CNAME
-        or _left_without_replicas(entry, application.name, run)
+        or _left_without_replicas(entry, application, run)
     ):
         return True
     own = situation.judgement.of(Subject(cluster=entry.name, application=application.name))
@@ -288,13 +288,18 @@ def _serves_nobody(entry: ClusterEntry, application: Application, run: Run, situ
     )
 
 
-def _left_without_replicas(entry: ClusterEntry, application: ApplicationName, run: Run) -> bool:
-    """Whether the plan has placements of the application in this cluster, and all of them end at 0 replicas."""
+def _left_without_replicas(entry: ClusterEntry, application: Application, run: Run) -> bool:
+    """Whether the plan has placements of the application in this cluster, and all of them end at 0 replicas.
+
+    A single writer that stays there serves no client without the other workloads.
+    """
     rows = [
         row
         for part in run.plan.applications
-        if part.application == application
+        if part.application == application.name
         for row in part.placements
         if row.cluster == entry.name
     ]
+    writers = {one.ref for one in application.workloads if one.has_single_writer(by_volume=False)}
+    rows = [row for row in rows if row.workload not in writers] or rows
     return bool(rows) and all(row.after == 0 for row in rows)

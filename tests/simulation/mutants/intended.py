@@ -33,9 +33,8 @@ def rests_lopsided() -> list[Patch]:
 
     def shifted(fleet: Any, application: Any, workload: Any) -> Any:
         found = recorded(fleet, application, workload)
-        first, *_, last = sorted(found.resting)
         even = set(found.resting.values()) == {4} and workload.ref in fleet.moves.records
-        return found.with_resting({first: 2, last: 6}) if even else found
+        return found.with_resting({min(found.resting): 2, max(found.resting): 6}) if even else found
 
     return [(resting, "_recorded", shifted)]
 

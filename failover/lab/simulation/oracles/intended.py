@@ -11,7 +11,7 @@ from failover.lab.simulation.simulated_targets import key_of
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
-from failover.model.policy import Application
+from failover.model.policy import Application, WorkloadRef
 from failover.status.condition import Rank, Severity
 from failover.status.conditions import conditions_of
 
@@ -145,10 +145,8 @@ class ClientsAreServed(Oracle):
             demand = min(
                 world.demand(ref), sum(world.wanted(name, ref) for name in shares if name is not None)
             )
-            # An owner's weights may give a cluster more clients than its first replicas carry. These never had so much demand.
-            first = (
-                (world.first_replicas(name, ref), share) for name, share in shares.items() if name and share
-            )
+            # An owner's weights or numbers may give a cluster more clients than it carries at rest. It never had so much demand.
+            first = ((self._chosen(name, ref), share) for name, share in shares.items() if name and share)
             demand = min([demand, *(int(CARRIES * count / share) for count, share in first if count)])
             lost = lost_share(world, application, shares, ready, demand) if demand else 0.0
             told = any(
@@ -160,6 +158,16 @@ class ClientsAreServed(Oracle):
                 world.mono,
                 f"{lost:.0%} of the requests of {application} fail on {ready}, and `status` does not say why, {after_commands(typed)}",
             )
+
+    def _chosen(self, name: str, ref: WorkloadRef) -> int:
+        """The replicas that it began with, or fewer that it runs because a person has set them."""
+        world = self.world
+        by_hand = (
+            number
+            for _, one, number, manager in world.clusters[ClusterName(name)].scaled_by
+            if one == ref and manager == "kubectl" and number == world.wanted(name, ref) != 0
+        )
+        return min([world.first_replicas(name, ref), *by_hand])
 
 
 INTENDED = (Truth, Settling, ClientsAreServed)

@@ -31,9 +31,12 @@ class NoEmptyPlan(Oracle):
         """
         self.prepared: list[str] = []
         """The cluster of each change by a preparation. An evacuation counts what was added as its own."""
+        self.scaled: set[str] = set()
+        """The clusters in which any run has scaled. Replicas of ours that no move needs count as replacements."""
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.Applied) and event.kind == "scale":
+            self.scaled.add(event.target)
             by = self.runs.of_intent(event.intent)
             if by is not None and by.plan.prepares:
                 self.prepared.append(event.target)
@@ -79,7 +82,7 @@ class NoEmptyPlan(Oracle):
         """
         grown = sum(max(0, row.after - row.before) for row in part.placements)
         beside_stuck = sum(
-            row.after for row in part.placements if row.after <= row.before and row.cluster in self.prepared
+            row.after for row in part.placements if row.after <= row.before and row.cluster in self.scaled
         )
         self.must(
             part.replaced <= grown + beside_stuck,
