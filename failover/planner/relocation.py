@@ -63,9 +63,7 @@ def plan_relocation(
     if shortage is not None and fleet.unplanned and application.on_shortage is not OnShortage.HOLD:
         traffic = Traffic(notes=traffic.notes, refusal=shortage, held_back=traffic.held_back)
     held_back = _distinct(writers, shortage, traffic.refusal, *traffic.held_back)
-    all_or_nothing = not fleet.unplanned or (
-        shortage is not None and application.on_shortage is OnShortage.HOLD
-    )
+    holds = shortage is not None and application.on_shortage is OnShortage.HOLD
     sheds = placed.sheds.get(application.name, ())
     elsewhere = placed.placed_elsewhere.get(application.name, ())
     order = StepOrder(
@@ -76,7 +74,7 @@ def plan_relocation(
         sheds=sheds,
         placed_elsewhere=elsewhere,
     )
-    steps = () if held_back and all_or_nothing else order.steps()
+    steps = () if held_back and (holds or not fleet.unplanned) else order.steps()
     new_nodes = [placed.on_new_nodes.get(case.key, {}) for case in cases]
     left_out = held_back[0] if held_back and not steps else None
     notes = [*(note for move in moves for note in move.notes), *traffic.notes]

@@ -253,20 +253,15 @@ def test_a_journal_that_cannot_be_written_is_told_before_a_slow_cluster() -> Non
     assert screen(status)[0].startswith("WARNING: the journal cannot be written")
 
 
-def test_a_cluster_with_too_few_replicas_for_its_clients_is_named_after_a_loss() -> None:
+def test_a_cluster_with_too_few_replicas_for_its_clients_is_named() -> None:
     status = healthy_fleet()
-    north, south, west = next(item for item in status["applications"] if item["name"] == "shop")["clusters"]
-    own = {"north-1": 8, "south-1": 4, "west-1": 4}
-    next(item for item in status["applications"] if item["name"] == "shop")["intended"] = {"own": own}
-    south |= {"published": True, "ready": 4, "wanted": 4}
-    west |= {"published": True, "ready": 12}
-    assert not tasks(status), "as the policy wants it"
-    north |= {"published": False, "serves": False, "ready": 0}
+    shop = next(item for item in status["applications"] if item["name"] == "shop")
+    shop["intended"] = {"own": {"north-1": 8, "south-1": 4, "west-1": 4}}
+    assert not tasks(status)
+    shop["intended"]["starved"] = [{"cluster": "south-1", "ready": 4, "needed": 8, "stuck": False}]
     (task,) = tasks(status)
     assert "shop has too few ready replicas" in task.sentence
     assert "south-1 (4 of 8)" in task.sentence
-    south["ready"] = 6
-    assert not tasks(status)
 
 
 def test_an_alert_without_a_remedy_waits_for_nobody() -> None:

@@ -44,7 +44,7 @@ def journals(tmp_path: Path) -> list[list[JournalEntry]]:
     with SQLiteReader(tmp_path) as reader:
         return [
             entries_in(reader),
-            [from_plain(JournalEntry, one) for one in RECORDED["journal"]],
+            *([from_plain(JournalEntry, one) for one in store["journal"]] for store in RECORDED.values()),
             run_virtual(deployed()),
         ]
 

@@ -13,12 +13,15 @@ from tests.promises.record_preparation import two_moves_and_a_preparation
 from tests.support.policies import WEB
 
 STORIES = {"objects": two_open_moves, "etcd-release": two_moves_and_a_preparation}
+RECORDED = {
+    name: json.loads((Path(__file__).parent / name / "open-moves.json").read_text()) for name in STORIES
+}
 
 
 @pytest.mark.parametrize("order", [("north", "west"), ("west", "north")])
 @pytest.mark.parametrize("release", STORIES)
 def test_both_moves_fail_back_in_any_order(release: str, order: tuple[str, str]) -> None:
-    recorded = json.loads((Path(__file__).parent / release / "open-moves.json").read_text())
+    recorded = RECORDED[release]
 
     async def story() -> None:
         fleet = await STORIES[release]()  # for the clusters, the zone and their fences

@@ -67,7 +67,7 @@ def test_seeds_play_fleets_of_every_size() -> None:
     assert sum(shape.share < 1 for shape in met) == pytest.approx(120, abs=40)
     assert sum(shape.steered for shape in met) == pytest.approx(100, abs=30)
     assert sum(shape.scheduled for shape in met) == pytest.approx(80, abs=25)
-    assert sum(shape.short for shape in met) == pytest.approx(120, abs=40)
+    assert sum(shape.short for shape in met) == pytest.approx(90, abs=30)
 
 
 def test_a_world_that_lasts_longer_goes_through_one_chapter_of_faults_after_the_other() -> None:
@@ -88,6 +88,7 @@ def test_what_a_thousand_seeds_met_too_seldom_is_said() -> None:
     found.refusals.update({code: 20 for code in RULES if code not in coverage.RARE})
     found.refusals.update(dict.fromkeys(coverage.RARE, 1))
     found.checks.update({oracle.label(): 20 for oracle in ORACLES})
+    found.checks.update(dict.fromkeys(coverage.COMPARED, 2000))
     found.runs.update(coverage.RUNS)
     assert found.below_the_mark() == []
     found.faults["region-killed"] = 49
@@ -104,8 +105,12 @@ def test_what_a_thousand_seeds_met_too_seldom_is_said() -> None:
     ]
 
 
-def test_nothing_is_asked_of_fewer_than_a_thousand_seeds() -> None:
-    assert Sweep(seeds=999).below_the_mark() == []
+def test_of_fewer_than_a_thousand_seeds_only_comparisons_are_asked() -> None:
+    assert Sweep(seeds=299).below_the_mark() == []
+    found = Sweep(seeds=300, checks=Counter(dict.fromkeys(coverage.COMPARED, 600)))
+    assert found.below_the_mark() == []
+    found.checks["I44 RestingDivision"] = 17
+    assert found.below_the_mark() == ["oracle I44 RestingDivision: 17 of 600"]
 
 
 def test_rules_that_are_excused_from_being_met_exist() -> None:

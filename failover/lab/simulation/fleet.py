@@ -253,9 +253,8 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
         ),
     )
     names = tuple(entry.name for entry in clusters)
-    heavy = names[0] if shape.trait == WEIGHTED else None
-    rules = tuple(PlacementRule(cluster=name, weight=2 if name == heavy else 1) for name in names)
     even = tuple(PlacementRule(cluster=name) for name in names)
+    rules = (replace(even[0], weight=2), *even[1:]) if shape.trait == WEIGHTED else even
     mode = random.choices((Mode.AUTO, Mode.APPROVE, Mode.RECOMMEND), (0.86, 0.1, 0.04))[0]
     shop = Application(
         name=ApplicationName("shop"),
