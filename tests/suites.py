@@ -17,6 +17,7 @@ class Suite(StrEnum):
 
 
 _SCENARIO = "lab/test_scenarios.py::test_a_scenario_ends_as_expected_and_prints_one_report"
+_CHURN = "kube/test_following.py::test_after_churn_and_every_fault_the_table_equals_a_list"
 
 LONG = (
     "crashpoints/test_one_point_of_every_kind.py",
@@ -24,11 +25,19 @@ LONG = (
     "docs/",
     "docs/test_pages.py::test_what_is_looked_up[docs/simulation.md]",
     "etcd/test_pages_with_three_controllers.py",
+    "federation/test_clouds.py::test_clusters_of_clouds",
+    "federation/test_session.py::test_a_fleet_begins_in_the_lab",
     "install/",
+    *(f"{_CHURN}[{server}]" for server in ("lab", "older")),
     _SCENARIO,
     "planner/placement/test_preferences.py",
+    "planner/placement/test_properties.py::test_the_same_problem_in_another_order",
+    "planner/placement/test_repack.py::test_what_comes_before_the_number_placed",
+    "remote/test_pushing.py::test_a_rollback_keeps_users",
+    "remote/test_zone_commands.py::test_a_viewer_discovers_a_name",
     "simulation/test_oracles_bite.py",
     "simulation/test_seeds.py::test_a_world_that_lasts_longer",
+    "simulation/test_seeds.py::test_what_once_failed_holds[1104-",
 )
 LABS = (
     "cli/test_following.py",
@@ -45,7 +54,7 @@ LABS = (
     "lab/test_launcher.py",
     "lab/test_policies_followed.py",
     "lab/test_scenarios.py",
-    *(f"{_SCENARIO}[{name}]" for name in ("controller-killed", "failback", "region-loss-steered")),
+    *(f"{_SCENARIO}[{name}]" for name in ("controller-killed", "failback")),
     "lab/test_stale_writer.py",
     "lab/test_steered_lab.py",
     "lab/test_trouble.py",

@@ -163,7 +163,7 @@ def _lose(session: Session) -> None:
     session.world.lose()
     session.evacuated()
     session.type("failover status")
-    told = session.type("failover audit show -n 1000 | grep -E ' effect .* west-1: .*/web' | tail -n 4")
+    told = session.type("failover audit show -n 1000 | grep -E ' effect .* west-1: .*/web' | tail -n 5")
     places = [told.find(text) for text in CREATED]
     session.claim(
         "west-1 got what it lacked, and its replicas after that",
@@ -171,7 +171,8 @@ def _lose(session: Session) -> None:
     )
     session.type("kubectl --context west-1 get namespace web")
     session.claim(
-        "the replicas that north ran are ready elsewhere", session.ready("south-1", "west-1") == [5, 5]
+        "the replicas that north ran are ready elsewhere",
+        sorted(session.ready("south-1", "west-1")) == [7, 8],
     )
     session.type("failover deploy web --yes")
     session.type("failover get web")

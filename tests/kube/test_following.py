@@ -103,9 +103,9 @@ async def followed(way: Between, interval_s: float = 2.0) -> follower.Follower:
 async def equals_a_list(way: Between, direct: KubeCluster, replicas: int) -> None:
     asked = time.monotonic()
     async with asyncio.timeout(PATIENCE_S):  # on a busy machine, the request for the workload may time out
-        while (seen := await way.cluster.inventory([WEB], not_before=asked)).unread:  # noqa: ASYNC110
+        while (seen := await answered(lambda: way.cluster.inventory([WEB], not_before=asked))).unread:  # noqa: ASYNC110
             await asyncio.sleep(0.2)
-    listed = await direct._reader.list_tables([WEB], direct._clock.now())
+    listed = await answered(lambda: direct._reader.list_tables([WEB], direct._clock.now()))
     kept: Any = way.cluster.follower
     assert seen.taken_mono >= asked
     assert (differences(kept.pods.table, listed.pods), differences(kept.nodes.table, listed.nodes)) == (

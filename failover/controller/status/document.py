@@ -287,7 +287,15 @@ def _duplicates(
         left = {step.workload: step.after for step in steps if step.cluster == name}
         moved = {
             step.workload for step in steps if step.cluster != name and (name, step.application) in moves.away
-        } - told
+        }
+        moved |= {
+            row.workload
+            for part in item.plan.applications
+            if (name, part.application) in moves.away
+            for row in part.placements
+            if row.before < min(row.after, observed.asked_at(row.cluster, row.workload) or 0)
+        }
+        moved -= told
         told |= moved
         replicas = sum(
             state.pods

@@ -98,7 +98,8 @@ def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
             return replace(known, limits=limits, unsure=())
         return replace(known, limits=limits or known.limits, unsure=(before, step.after))
     if (
-        before
+        isinstance(sent, ScaleChange)
+        and before
         and not known.resting.autoscaled
         and before not in (known.set_to, known.replaced, *known.unsure)
     ):

@@ -30,11 +30,13 @@ class Clients:
     """Whether the names tell where all clients go: there are some, each was read somewhere, and each leads into the fleet."""
 
     def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> "Clients":
-        """Once these changes have landed."""
+        """Once these changes have landed. They may send the clients to a member outside the fleet."""
         changed = {(zone, change.after.key): change.after for zone, change in changes}
-        return replace(
-            self, names={name: changed.get((name.zone, held.key), held) for name, held in self.names.items()}
+        names = {name: changed.get((name.zone, held.key), held) for name, held in self.names.items()}
+        inside = all(
+            self._answered(name, held) for name, held in names.items() if held is not self.names[name]
         )
+        return replace(self, names=names, known=self.known and inside)
 
     def shares(self, resting: Mapping[ClusterName, int]) -> Shares:
         """The share of each cluster that a name answers with."""

@@ -69,6 +69,10 @@ def _complete(
             continue
         fits = room.take(cluster, target.workload, state, lacking)
         target.goal[cluster] += fits
+        if fits < lacking and cluster in homes_of(fleet):
+            name = group.application.name
+            sentence = f"{cluster} cannot serve {name} without {ref}, and has no room for it"
+            return Refusal(code="no-target", sentence=sentence, application=name)
         if fits < lacking:
             target.no_room[cluster] = lacking - fits
             target.unplaced += lacking - fits

@@ -29,7 +29,7 @@ timeline:
   - at: 312
     expect:
       runs: [steering aborted, evacuation done, evacuation done]
-      changes-max: 20
+      changes-max: 21
       records: {shop: [north-a1, north-b1, west-a1], ledger: [north-a1, north-b1, west-a1]}
   - {at: 313, command: {verb: start, kind: failback, domain: region/south, reason: too soon}}
 expect:
