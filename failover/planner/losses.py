@@ -274,7 +274,10 @@ def candidates(
 def _further_from_clients(
     fleet: FleetView, application: Application, workload: Workload, targets: Targets
 ) -> dict[ClusterName, int]:
-    """Replacements go where the clients go: then to standbys and to each reserve in its turn, and last where no name leads."""
+    """Replacements go where the clients go: then to standbys and to each reserve in its turn, and last where no name leads.
+
+    A reserve that runs the workload has its turn before an empty one.
+    """
     found = dict.fromkeys(standby_clusters(fleet, application), 1)
     if not application.dns or not (clients := clients_in(fleet, application)).known:
         return found
@@ -291,6 +294,7 @@ def _further_from_clients(
         for one in dict.fromkeys(one for name in application.dns for one in name.clusters)
         if one in others
     ]
+    turns.sort(key=lambda one: not ((state := fleet.state(one, workload.ref)) and state.wanted))
     first = int(bool(reached - fleet.sources))
     return {one: first + (turns.index(one) if one in turns else len(turns)) for one in others} | found
 

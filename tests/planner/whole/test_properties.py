@@ -195,13 +195,21 @@ def a_failback_restores_the_start(stage: Stage, dice: Random) -> None:
     if way == "prepare":
         checked(stage, lambda: stage.prepare(source))
     checked(stage, lambda: getattr(stage, way.replace("prepare", "lose"))(source))
-    if dice.random() < 0.3 and not stage.new_nodes and min(stage.room.values()) == 500:
+    deploys = dice.random() < 0.3 and not stage.new_nodes and min(stage.room.values()) == 500
+    if deploys:
         checked(stage, stage.deploy)
     back = checked(stage, lambda: stage.fail_back(source))
     if way == "prepare" and stage.snapshot.suspected:
         checked(stage, stage.end_preparation)
     assert not any(part.left_out for part in back.applications)
-    assert state_of(stage) == start or was_short(stage)
+    if deploys:  # the weights divide the totals anew
+        assert totals_of(state_of(stage)[0]) == totals_of(start[0]) or was_short(stage)
+    else:
+        assert state_of(stage) == start or was_short(stage)
+
+
+def totals_of(tables: list[dict[str, tuple[int, ...]]]) -> list[list[int]]:
+    return [[sum(column) for column in zip(*table.values(), strict=True)] for table in tables]
 
 
 @story
