@@ -131,7 +131,9 @@ def state_of(stage: Stage) -> object:
 
 
 def was_short(stage: Stage) -> bool:
-    """Whether a move found too little room. A failback then leaves replicas for a rebalancing."""
+    """Whether the first deploy or a move found too little room. A failback then leaves replicas for a rebalancing."""
+    if any(part.unplaced for part in stage.runs[0].plan.applications):
+        return True
     moves = [run.plan for run in stage.runs if run.plan.sources]
     unplaced = len({made.sources for made in moves}) > 1 and any(
         part.unplaced for made in moves for part in made.applications
