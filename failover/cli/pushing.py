@@ -54,7 +54,7 @@ def diff(place: Place, output: render.Format) -> int:
 
 
 def foreseen_changes(place: Place, before: Bundle, after: Bundle) -> list[Change]:
-    """What a push would change, with the consequences. Every role may ask."""
+    """Lists the changes of a push and their consequences, without pushing. Every role may request them."""
     return with_consequences(changes_between(before, after), _consequences(place, before, after), before)
 
 

@@ -19,7 +19,7 @@ Ready = Mapping[ClusterName, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Need:
-    """What clients need of one workload.
+    """The demand and the resting replicas of one workload.
 
     `follows_names`: only the replicas in clusters that a name answers with serve them. `each`: every cluster runs the same number.
     """

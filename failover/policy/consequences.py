@@ -54,7 +54,7 @@ class Consequence:
 def consequences_of(
     before: Policy, after: Policy, moves: Sequence[OpenMove], owned: Collection[OwnedName]
 ) -> tuple[Consequence, ...]:
-    """What follows if `after` replaces `before`. Additions take nothing away, and have no consequence here."""
+    """Lists the applications, names and clusters that `after` drops from `before`, and the open moves that it touches."""
     change = _Change(before, after, owned)
     lasting = [one for one in moves if one.run or change.could_fail_back(one)]
     return (

@@ -1,4 +1,4 @@
-"""What follows from all runs together: open moves, resting replicas, record sets that they wrote."""
+"""Derives the open moves, the resting replicas and the last written record sets from all runs."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -39,7 +39,7 @@ def free_room(fleet: FleetView, concerned: tuple[ApplicationName, ...]) -> FreeC
 
 
 def _asked_in_sources(fleet: FleetView) -> Resources:
-    """What all replicas in the sources ask for: the room that a person vouches for by `--override no-capacity`."""
+    """Sums the resource requests of all replicas in the sources. `--override no-capacity` assumes that much free room."""
     asked: Counter[str] = Counter()
     for (cluster, _), state in fleet.states.items():
         if cluster in fleet.sources:

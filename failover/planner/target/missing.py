@@ -1,4 +1,4 @@
-"""Finds a place for the replicas that a total lacks, and for those that cannot start where they are. Only `sync` does that."""
+"""Places missing replicas, and moves stuck ones to other clusters. Only `sync` does that."""
 
 from collections.abc import Collection
 from dataclasses import replace

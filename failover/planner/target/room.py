@@ -1,4 +1,4 @@
-"""The free room of the fleet, as the targets of several applications share it."""
+"""Tracks the free room of each cluster while the targets of several applications take from it."""
 
 from collections import Counter
 from functools import cached_property

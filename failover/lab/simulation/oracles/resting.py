@@ -3,6 +3,7 @@
 They work these out from what the fleet began with and from the numbers that people set, without the controller's records.
 """
 
+from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Sequence
 from itertools import product
@@ -28,7 +29,7 @@ Division = dict[ClusterName, set[int]]
 """The numbers at which each cluster may rest. There are several where a person has set a number that we had sent too."""
 
 
-class RestingOracle(Oracle):
+class RestingOracle(Oracle, ABC):
     """Follows the resting replicas of each workload."""
 
     invariant = "I44"
@@ -123,8 +124,9 @@ class RestingOracle(Oracle):
         for sentence in self.unsettled():
             self.violated(self.world.mono, f"{sentence}, {after_commands(typed)}")
 
+    @abstractmethod
     def compared(self) -> list[WorkloadRef]:
-        raise NotImplementedError
+        """The workloads whose resting replicas this oracle can work out."""
 
     def running(self, ref: WorkloadRef) -> dict[str, int]:
         return {str(name): self.world.wanted(name, ref) for name in self.world.clusters}
