@@ -11,6 +11,7 @@ import yaml
 from failover.controller.clock import SystemClock
 from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.kubeconfig import read_config
+from failover.kube.fence import FENCE_NAME
 from failover.kube.objects import autoscaler_path, object_path
 from failover.kube.rbac import fence_policy, manifest
 from failover.lab.certificates import write_certificates
@@ -133,9 +134,12 @@ class ServedPlace(Place):
         await self.cluster._transport.send("PATCH", object_path(WEB), patch, content_type=MERGE)
 
     async def remove_fence_policy(self) -> None:
-        """Both are gone: only without any policy does a real server stop to read the ConfigMap."""
+        """Both are gone: only without any policy does a real server stop to read the ConfigMap.
+
+        The policy of replicas goes last. A server that no longer applies it has then seen both deletions.
+        """
         prefix, plural = PLURAL["ValidatingAdmissionPolicy"]
-        for document in _policies():
+        for document in sorted(_policies(), key=lambda one: one["metadata"]["name"] == FENCE_NAME):
             await self.cluster._transport.send(
                 "DELETE", f"{prefix}/{plural}/{document['metadata']['name']}", None
             )
