@@ -46,6 +46,8 @@ from failover.supervision import cancel_and_wait, start_task
 CATCH_UP_S = 2.0
 BUSY_S = 0.1
 """How long a plan waits for the readings of clusters that a preparation is changing."""
+REST_FACTOR, REST_MAX_S = 20.0, 5.0
+"""While a run answers an outage, the next plan for it waits this many times as long as the last one took: planning stalls the run."""
 
 
 @dataclass(slots=True)
@@ -58,6 +60,7 @@ class AutomationLoop:
     recommendations: dict[str, Plan] = field(default_factory=dict)
     _task: asyncio.Task[None] | None = None
     _considered: dict[str, tuple[object, float]] = field(default_factory=dict)
+    _planning_s: float = 0.0
     _finder: OutageFinder = field(init=False)
     _repairer: DriftRepairer = field(init=False)
     _preparer: Preparer = field(init=False)
@@ -111,7 +114,8 @@ class AutomationLoop:
             fleet, judgement = self.context.policy.fleet, self.context.judgement
             rested = last is None or now - last[1] >= RECONSIDER_S
             return rested and fails_now(judgement, fleet, case.sources, now)
-        return last is None or last[0] != case or now - last[1] >= self.reconsider_s
+        rest_s = min(REST_MAX_S, REST_FACTOR * self._planning_s) if self._covering(case) else 0.0
+        return last is None or last[0] != case or now - last[1] >= max(self.reconsider_s, rest_s)
 
     # -- automation ----------------------------------------------------------------------------------------------------
 
@@ -183,10 +187,13 @@ class AutomationLoop:
         await context.observed.catch_up(
             context.policy, context.changes.latest(), BUSY_S if prepared else CATCH_UP_S
         )
+        began = context.now().mono
         snapshot = with_sent_replicas(
             context.snapshot(), [run for run in context.open_runs() if run.plan.prepares]
         )
-        return await context.ports.compute.run(make_plan, snapshot, context.policy, request), snapshot
+        plan: Plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
+        self._planning_s = context.now().mono - began
+        return plan, snapshot
 
     async def _decide(self, case: Outage) -> None:
         context = self.context

@@ -36,7 +36,7 @@ class DriftRepairer:
     def members_due(self) -> ZoneName | None:
         """The next zone in which a cluster that was moved away from has had a weight for a while."""
         context, now = self.context, self.context.now().mono
-        away = context.history.moves.away
+        away = context.history.away
         zones = context.observed.zones_since_changes() if away else {}
         found = dict.fromkeys(
             name.zone

@@ -42,6 +42,7 @@ from failover.model.steps import ChangeRecordsStep
 
 VERIFY_EVERY_S, ANSWERED_EVERY_S = 0.1, 1.0
 VERIFY_DEADLINE_S = 120.0
+JUST_READ_S = 2.0
 OFFER_AGAIN_AFTER_S = 90.0
 """Providers serve a change within a minute. One that takes longer may never complete (this happens when the provider itself fails
 over), so it is sent again.
@@ -76,7 +77,7 @@ class RecordSteps:
             await self._attempt(run, step, zone, settling=isinstance(action, ReadBack))
 
     async def _attempt(self, run: Run, step: ChangeRecordsStep, zone: DNSZone, *, settling: bool) -> None:
-        context, state = self._context, await self._read(run, step, zone)
+        context, state = self._context, self._just_read(run, step) or await self._read(run, step, zone)
         if state is None:
             return
         intent, step = run.steps[step.id].intent, _with_owners_edits(step, state)
@@ -129,6 +130,18 @@ class RecordSteps:
             await self._context.append([(run.id, recorded(self._context, intent, effect))])
             return None, ""  # read back like any other
         return intent, f"{note}; no newer fence could be written: {effect.detail}"
+
+    def _just_read(self, run: Run, step: ChangeRecordsStep) -> ZoneState | None:
+        """After a loss, the first attempt builds on the reading that the plan was made from: clients wait for no second one.
+
+        The change compares before it writes, so an edit since then is a conflict, and the next attempt reads the zone.
+        """
+        state = self._context.observed.zones_since_changes().get(step.zone)
+        if state is None or run.steps[step.id].attempts or not run.plan.run_kind.answers_loss:
+            return None
+        recent = self._context.now().mono - state.read_mono <= JUST_READ_S
+        as_planned = all(one.before and one.before == state.find(*_key(one)) for one in step.changes)
+        return state if recent and as_planned and not _as_intended(step, state) else None
 
     async def _read(self, run: Run, step: ChangeRecordsStep, zone: DNSZone) -> ZoneState | None:
         """The present record sets of a step. None, after a pause, if the zone cannot be read."""

@@ -342,7 +342,7 @@ class Context:
             other_versions=self._other_versions(),
             owned=self.journal.owned,
             busy=self.busy(),
-            away=history.moves.away,
+            away=history.away,
             reserved=reservations(self.open_runs(), self.observed.asked_at),
             windows=self.windows(),
             deployed_limits=deployed_limits(history.moves.records, self.releases, self.ledger),

@@ -71,8 +71,13 @@ class RunHistory:
         return same and self.policy is policy
 
     @cached_property
+    def away(self) -> frozenset[tuple[ClusterName, ApplicationName]]:
+        """The clusters that each application was moved away from. Cheaper than `moves`."""
+        return moved_away(self.runs)
+
+    @cached_property
     def moves(self) -> OpenMoves:
-        away, open_ = moved_away(self.runs), {run.id for run in self.runs if not run.state.final}
+        away, open_ = self.away, {run.id for run in self.runs if not run.state.final}
         return OpenMoves(away=away, records=in_force(self._records, {name for _, name in away}, open_))
 
     @cached_property

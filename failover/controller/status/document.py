@@ -80,7 +80,7 @@ def build_status(
     torn = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     moves = Moves(
         runs=runs,
-        away=history.moves.away,
+        away=history.away,
         displaced=history.displacements,
         overwritten=find_overwritten_scales(history.scale_changes, observed.inventories.values(), now),
         prepared=context.prepared(),

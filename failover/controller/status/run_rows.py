@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
 from failover.execution.runs.outcome import Outcome, outcome_of
-from failover.execution.runs.step_gate import is_stopping, may_begin
+from failover.execution.runs.step_gate import is_stopping, steps_to_do
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, RunState, StepState
@@ -73,10 +73,9 @@ def waits_for(run: Run, world: "ObservedFleet | None", held: Held) -> str:
     if run.state is not RunState.RUNNING:
         return ""
     said: dict[str, int] = {}
-    for step in run.plan.steps:
+    for step in steps_to_do(run):
         progress = run.steps[step.id]
-        over = progress.state in (StepState.DONE, StepState.FAILED)
-        if over or not may_begin(run, step.id):
+        if progress.state in (StepState.DONE, StepState.FAILED):
             continue
         if not all(run.steps[needed].state is StepState.DONE for needed in step.needs):
             continue

@@ -231,6 +231,14 @@ def may_begin(run: Run, step: StepId) -> bool:
     return not is_stopping(run) or step in _finishing(run)
 
 
+def steps_to_do(run: Run) -> Sequence[Step]:
+    """The steps of the plan, without those that an aborted run no longer begins."""
+    if not is_stopping(run):
+        return run.plan.steps
+    finishing = _finishing(run)
+    return [step for step in run.plan.steps if step.id in finishing]
+
+
 def unfinished_applications(run: Run) -> frozenset[ApplicationName]:
     """Applications that a stopping run still has to bring to a safe point. It changes no other one any more."""
     finishing = _finishing(run)

@@ -3,6 +3,8 @@
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
+from msgspec import Struct, structs
+
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
 from failover.model.policy import Application, Workload
@@ -29,8 +31,7 @@ class OpenMoves:
     records: RestingRecords = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterReplicas:
+class ClusterReplicas(Struct, frozen=True, kw_only=True):
     """`current`: the resting replicas with our changes, and without an autoscaler's. `found`: see `RestingReplicas`."""
 
     resting: int
@@ -76,14 +77,16 @@ def cluster_replicas(
         return _autoscaled(kept, record, state, state.autoscaler, away=away)
     if outdated or state.wanted in (record.set_to, *record.unsure):
         settled = outdated or state.wanted == record.set_to
-        return replace(kept, current=state.wanted, found=None if settled else state.wanted, limits=None)
-    kept = replace(kept, current=state.wanted, found=state.wanted, limits=None)
+        return structs.replace(
+            kept, current=state.wanted, found=None if settled else state.wanted, limits=None
+        )
+    kept = structs.replace(kept, current=state.wanted, found=state.wanted, limits=None)
     # Stopping the duplicates of a cluster that was left sets no number to return to, and manifests bring a deleted workload back.
     stopped = not state.wanted and (away or (not state.exists and workload.released is not None))
     if stopped or (is_ours(state.managers) and (record.set_to or record.changed_at)):
         return kept
     waived = max(0, record.set_to - kept.resting) if state.exists and not away else 0
-    return replace(kept, resting=state.wanted, waived=kept.waived + waived, by_person=True)
+    return structs.replace(kept, resting=state.wanted, waived=kept.waived + waived, by_person=True)
 
 
 def is_ours(managers: tuple[str, ...]) -> bool:
@@ -97,8 +100,8 @@ def _with_minimum(kept: ClusterReplicas, record: RestingRecord, autoscaler: Auto
     if limits is None or autoscaler.min_replicas == limits.minimum_set:
         return kept
     if autoscaler.min_replicas in record.unsure or is_ours(autoscaler.managers):
-        return replace(kept, limits=replace(limits, minimum_set=autoscaler.min_replicas))
-    return replace(kept, limits=None, found=record.set_to, waived=kept.waived + max(0, kept.added))
+        return structs.replace(kept, limits=replace(limits, minimum_set=autoscaler.min_replicas))
+    return structs.replace(kept, limits=None, found=record.set_to, waived=kept.waived + max(0, kept.added))
 
 
 def _autoscaled(
@@ -108,15 +111,15 @@ def _autoscaled(
     if not state.wanted:
         ours = away or not record.set_to
         found = 0 if record.set_to and kept.limits is None else kept.found
-        return replace(kept, resting=kept.resting if ours else 0, current=0, found=found)
+        return structs.replace(kept, resting=kept.resting if ours else 0, current=0, found=found)
     if kept.limits is not None:
-        return replace(kept, current=max(kept.resting, autoscaler.min_replicas, 1))
+        return structs.replace(kept, current=max(kept.resting, autoscaler.min_replicas, 1))
     if not record.resting.autoscaled and kept.resting < record.set_to <= autoscaler.min_replicas:
         return kept  # a deploy has brought the autoscaler, and holds our replicas by its minimum
     if record.set_to and not kept.resting:
-        return replace(kept, current=max(min(record.set_to, state.wanted), autoscaler.min_replicas))
+        return structs.replace(kept, current=max(min(record.set_to, state.wanted), autoscaler.min_replicas))
     resting = (kept.resting if away else 0) or state.wanted
-    return replace(kept, resting=resting, current=resting, found=state.wanted)
+    return structs.replace(kept, resting=resting, current=resting, found=state.wanted)
 
 
 def replicas_by_cluster(

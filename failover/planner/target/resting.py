@@ -3,6 +3,8 @@
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
+from msgspec import structs
+
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.resting import UNDIVIDED
@@ -35,7 +37,7 @@ class WorkloadReplicas:
 
     def with_resting(self, resting: Mapping[ClusterName, int]) -> "WorkloadReplicas":
         """With other resting replicas in these clusters."""
-        changed = {name: replace(self.at(name), resting=number) for name, number in resting.items()}
+        changed = {name: structs.replace(self.at(name), resting=number) for name, number in resting.items()}
         return replace(self, clusters={**self.clusters, **changed})
 
 
@@ -119,7 +121,7 @@ def _without_standbys(
         else []
     )
     rows = {
-        name: replace(
+        name: structs.replace(
             one,
             resting=0
             if one.resting == 1 and not any(other.at(name).resting for other in beside)
