@@ -288,7 +288,10 @@ class TrueState:
 
     def was_down_within(self, cluster: str, application: str, seconds: float) -> bool:
         """True if the cluster served no client at some moment of the last `seconds`."""
-        if not self.serves(cluster, application):
+        noticed = self._was_serving.get(
+            (ClusterName(cluster), application), True
+        )  # pods get ready between two steps
+        if not noticed or not self.serves(cluster, application):
             return True
         return any(
             self.mono - at <= seconds

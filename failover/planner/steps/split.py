@@ -37,16 +37,20 @@ def _split(part: ApplicationSteps, share: float) -> ApplicationSteps:
 
 
 def chain(step: ScaleStep, limit: int) -> list[ScaleStep]:
-    """Steps of at most `limit` replicas, each of which needs the one before."""
+    """Steps of at most `limit` replicas, each of which needs the one before.
+
+    A failback raises an autoscaler's minimum and lowers it again, past the same numbers. So the ids tell the direction.
+    """
     if abs(step.after - step.before) <= limit:
         return [step]
     stride = limit if step.after > step.before else -limit
+    stem = step.id.rpartition(":")[0] + (":" if stride > 0 else ":down-to-")
     links: list[ScaleStep] = []
     before, needs = step.before, step.needs
     for number in (*range(step.before + stride, step.after, stride), step.after):
         link = replace(
             step,
-            id=step.id if number == step.after else StepId(f"{step.id.rpartition(':')[0]}:{number}"),
+            id=step.id if number == step.after else StepId(f"{stem}{number}"),
             before=before,
             after=number,
             autoscaler_max=step.autoscaler_max and max(step.autoscaler_max, number),

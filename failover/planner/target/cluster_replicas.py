@@ -148,7 +148,8 @@ def unexplained(
 ) -> bool:
     """Whether a workload runs a number of ours that its last record does not know. Then that record holds again.
 
-    The journal has lost a run, or a cluster has come back into the placement with the replicas that it had.
+    The journal has lost a run, or a cluster has come back into the placement with the replicas that it had, or after its
+    share has gone to the others.
     """
     for rule in workload.placement:
         seen, record = inventories.get(rule.cluster), records.get(rule.cluster)
@@ -159,7 +160,7 @@ def unexplained(
             if workload.released is not None and state.wanted and is_ours(state.managers):
                 return True
         elif record.resting.placement == OUTSIDE:
-            return state.wanted == record.set_to != 0
+            return state.wanted == record.set_to and (record.set_to != 0 or record.resting.derived)
         elif (
             state.wanted != record.set_to and is_ours(state.managers) and not _is_outdated(seen, record, now)
         ):
