@@ -58,12 +58,13 @@ class OnlyOurs(Oracle):
                 event.at,
                 f"{event.intent} changes {event.workload} in {event.target}, which somebody else made",
             )
+        adopts = "not-ours" in said and (event.target, uid) not in self.ours
         self.ours.add((event.target, uid))
         edited = self.world.clusters[ClusterName(event.target)].edited
         if uid not in edited:
             return
         field, value = edited[uid]
-        if "conflict" in said:
+        if adopts or "conflict" in said:
             del edited[uid]
             return
         self.must(
