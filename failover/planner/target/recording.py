@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from msgspec import structs
+
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, PlacementRule
 from failover.model.resting import OUTSIDE, RestingReplicas
@@ -79,7 +81,7 @@ def _deployed(fleet: FleetView, application: Application, resting: Resting, part
                 {name: max(count, item.at(name).resting) for name, count in started.items()}
             )
         elif not quiet or (part.held_back and item.total != released.replicas):
-            unpinned = {name: replace(one, by_person=False) for name, one in item.clusters.items()}
+            unpinned = {name: structs.replace(one, by_person=False) for name, one in item.clusters.items()}
             found[ref], totals[ref] = replace(item, clusters=unpinned), released.replicas
             found[ref] = found[ref] if item.total else found[ref].with_resting(after)
         elif item.total != released.replicas or not any(one.added for one in item.clusters.values()):
