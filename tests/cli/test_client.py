@@ -14,6 +14,7 @@ import pytest
 
 from failover.cli.client import sending
 from failover.cli.client.sending import SOCKET_NAME, Unreachable, ask_controller
+from failover.cli.exit_codes import Stop
 
 PINGS = 4
 
@@ -58,6 +59,9 @@ class Handler(BaseHTTPRequestHandler):
         for _ in range(PINGS):
             self.server.pings.acquire()
         if self.server.dies:
+            return
+        if asked["verb"] == "defect":
+            self.send_error(500)
             return
         body = json.dumps({"did": asked["verb"]}).encode()
         self.send_response(200)
@@ -107,6 +111,14 @@ def test_one_that_has_only_just_taken_the_lease_is_waited_for(
 def test_a_controller_that_dies_in_the_middle_is_waited_for_no_longer(tmp_path: Path) -> None:
     with a_controller(tmp_path, dies=True), pytest.raises(Unreachable):
         ask_controller(tmp_path, {"verb": "evacuate"})
+
+
+def test_a_defect_of_the_controller_is_not_taken_for_silence(tmp_path: Path) -> None:
+    with (
+        a_controller(tmp_path),
+        pytest.raises(Stop, match=r"runs, but has failed at this command \(HTTP 500"),
+    ):
+        ask_controller(tmp_path, {"verb": "defect"})
 
 
 def test_a_frozen_controller_still_takes_connections_and_answers_nothing(tmp_path: Path) -> None:

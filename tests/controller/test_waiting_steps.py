@@ -1,7 +1,11 @@
 """Steps that wait: patience counts from the time when a step could go, and no other step is held up."""
 
+import asyncio
 from typing import Any
 
+import pytest
+
+from failover.controller.runs import record_steps
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas
 from failover.model.journal import Run, RunState, StepState
@@ -11,7 +15,7 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep
 from failover.model.verdict import VerdictKind
 from tests.controller.test_preparation import a_fleet
-from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.drains import (
     LEDGER,
     LEDGER_NAME,
@@ -151,7 +155,7 @@ def is_next(run: Run) -> bool:
     }
 
 
-def test_a_lease_that_is_lost_while_a_zone_is_read_is_no_defect() -> None:
+def test_a_lease_that_is_lost_while_a_zone_is_read_is_no_defect(monkeypatch: pytest.MonkeyPatch) -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
         controller = fleet.controller
@@ -167,12 +171,60 @@ def test_a_lease_that_is_lost_while_a_zone_is_read_is_no_defect() -> None:
             return found
 
         zone.read = losing
+        monkeypatch.setattr(record_steps, "JUST_READ_S", -1.0)
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: lost, seconds=60)
         await fleet.until(
             lambda: any(run.state is RunState.DONE for run in controller.context.runs.values()), seconds=120
         )
         assert not [line for line in fleet.log.lines if " defect " in line]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_after_a_loss_the_names_change_on_the_reading_of_the_plan() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        controller = fleet.controller
+        assert controller is not None
+        zone: Any = next(iter(controller.ports.zones.values()))
+        read, waited_for = zone.read, []
+
+        async def counting(*asked: Any) -> Any:
+            if NORTH in fleet.addresses("example-test", NAME):
+                waited_for.extend(controller.context.open_runs())
+            return await read(*asked)
+
+        zone.read = counting
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: NORTH not in fleet.addresses("example-test", NAME), seconds=60)
+        assert not waited_for
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_commands_that_arrive_at_once_open_a_run_each() -> None:
+    async def story() -> None:
+        fleet = two_applications()
+        await opened(fleet)
+        controller = fleet.controller
+        assert controller is not None
+        store: Any = controller.ports.store
+        append = store.append_batch
+
+        async def slowly(*batch: Any) -> Any:
+            await fleet.clock.sleep(0.2)
+            return await append(*batch)
+
+        store.append_batch = slowly
+        drain = {**PERSON, "verb": "start", "kind": "drain", "domain": "north"}
+        answers = await asyncio.gather(
+            *(controller.command({**drain, "applications": [name]}) for name in ("shop", "ledger"))
+        )
+        assert len({answer["run"] for answer in answers}) == len(runs(fleet)) == 2
+        await fleet.until(lambda: all(run.state is RunState.DONE for run in runs(fleet)), seconds=120)
         await fleet.stop()
 
     run_virtual(story())

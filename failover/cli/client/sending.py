@@ -73,11 +73,19 @@ def ask_controller(state: Path, message: dict[str, Any]) -> dict[str, Any]:
         while not select.select([connection.sock], [], [], PATIENCE_S)[0]:
             _ping(state)
         response = connection.getresponse()
-        answer = json.loads(response.read())
-    except (OSError, http.client.HTTPException, ValueError) as error:
+        data = response.read()
+    except (OSError, http.client.HTTPException) as error:
         raise Unreachable(str(error)) from None
     finally:
         connection.close()
+    try:
+        answer = json.loads(data)
+    except ValueError:
+        raise Stop(
+            exit_codes.ERROR,
+            f"the controller runs, but has failed at this command (HTTP {response.status} {response.reason}); its log says why.\n"
+            "  `failover history` shows whether a run has begun.",
+        ) from None
     if response.status == 200:
         return dict(answer)
     raise stop_for(answer)

@@ -72,9 +72,10 @@ async def open_run(
 
 
 def _run_id(context: Context, plan: Plan) -> RunId:
-    """A readable, unique id: date, journal position and plan."""
+    """A readable, unique id: kind, date and journal position. Runs that open at once wait for the same position, and count on."""
     stamp = context.now().wall.strftime("%m%d-%H%M%S")
-    return RunId(f"{plan.run_kind.value[:5]}-{stamp}-{context.journal.head + 1}")
+    context.last_run_number = max(context.journal.head, context.last_run_number) + 1
+    return RunId(f"{plan.run_kind.value[:5]}-{stamp}-{context.last_run_number}")
 
 
 def _just_begun(application: ApplicationName, run: Run | None, run_id: RunId) -> Refusal:

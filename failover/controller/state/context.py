@@ -69,6 +69,7 @@ class Context:
     journal: JournalState = field(default_factory=JournalState)
     claims: dict[ApplicationName, RunId] = field(default_factory=dict)
     """Applications for which a run is about to open: its id, or that of the run which it supersedes."""
+    last_run_number: int = 0
     deciding: bool = False
     """Automation plans the answer to an outage. Preparations send nothing meanwhile, because the plan would not know of it."""
     releases: Releases = field(default_factory=Releases)
