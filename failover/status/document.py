@@ -226,6 +226,7 @@ class Intended(TypedDict):
     own: dict[str, int]
     target: NotRequired[dict[str, int]]
     starved: NotRequired[list[Starved]]
+    lopsided: NotRequired[list[Starved]]
     names: list[IntendedName]
 
 

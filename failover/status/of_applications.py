@@ -169,6 +169,16 @@ def of_replicas(status: Status) -> Iterator[Condition]:
                 rank=Rank.REPLICAS,
                 summary=summary,
             )
+        elif (lopsided := intended.get("lopsided") if intended else None) and not running:
+            places = ", ".join(f"{one['cluster']} ({one['ready']} of {one['needed']})" for one in lopsided)
+            yield Condition(
+                code="uneven",
+                subject=name,
+                severity=INFO,
+                sentence=f"{name} runs few replicas for the share of clients that its names send to {places}; "
+                f"`failover rebalance --application {name}` divides them by the placement",
+                shown=Shown.NOTE,
+            )
         for number, text in enumerate(waiting_notes([item]), 1):
             yield Condition(
                 code="cannot-start",

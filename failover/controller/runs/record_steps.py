@@ -5,6 +5,7 @@ server.
 from collections.abc import Sequence
 from dataclasses import replace
 
+from failover.controller.runs.added_clusters import emptied_meanwhile
 from failover.controller.runs.apply_changes import apply_change, apply_changes, recorded, settled
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.send import Effect
@@ -89,7 +90,11 @@ class RecordSteps:
                 await context.append([(run.id, settled(intent, landed=landed, note=note))])
         elif self._done_before(run, step, state):
             await self._unchanged(run, step)
-        elif stale := _stale(step, state) or self._unowned(step, state):
+        elif (
+            stale := _stale(step, state)
+            or self._unowned(step, state)
+            or emptied_meanwhile(context, run, step)
+        ):
             await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
         else:
             # Record sets that are already as intended still get our fence, so that no older plan can change them later.

@@ -10,6 +10,7 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
 from failover.planner import Difference, Intended, compare
 from failover.planner.intended.name_differences import of_departed_applications
+from failover.planner.intended.replica_differences import Starved
 from failover.status import document
 
 REST_FACTOR = 10.0
@@ -96,12 +97,14 @@ def _intended(found: Intended) -> document.Intended:
         replicas=sum(found.replicas.values()),
         own={str(name): count for name, count in found.own.items()},
         target={str(name): count for name, count in found.target.items()},
-        starved=[
-            document.Starved(cluster=one.cluster, ready=one.ready, needed=one.needed, stuck=one.stuck)
-            for one in found.starved
-        ],
+        starved=list(map(_starved, found.starved)),
+        lopsided=list(map(_starved, found.lopsided)),
         names=names,
     )
+
+
+def _starved(one: Starved) -> document.Starved:
+    return document.Starved(cluster=one.cluster, ready=one.ready, needed=one.needed, stuck=one.stuck)
 
 
 def move_rows(context: Context) -> list[document.Move]:

@@ -56,7 +56,7 @@ def capacity_floor_refusal(
         after = service(reading.clients.after(changes), need, ready, floor=application.floor)
         demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
         if after.capacity * 100 < application.floor * demand:
-            yield _below_floor(application, after, staying, situation, without)
+            yield _below_floor(application, plan, after, staying, situation, without)
             return
         if changes and not plan.run_kind.answers_loss:
             had = {row.cluster: row.ready for row in rows if row.workload == ref}
@@ -69,8 +69,14 @@ def capacity_floor_refusal(
 
 
 def _below_floor(
-    application: Application, after: Service, rows: Sequence[Placement], situation: GuardContext, without: str
+    application: Application,
+    plan: Plan,
+    after: Service,
+    rows: Sequence[Placement],
+    situation: GuardContext,
+    without: str,
 ) -> Refusal:
+    """After a loss, a plan whose replicas are all ready and too few is stale: the next plan helps clients, and no wait does."""
     gone = sorted({row.cluster for row in rows if not _serves(row.cluster, application, situation)})
     silent = {
         row.cluster: why for row in rows if (why := _unknown(row, situation)) and row.cluster not in gone
@@ -86,8 +92,9 @@ def _below_floor(
         *([f"fewer replicas than planned are ready in {', '.join(weak)}"] if weak else []),
         *([f"no name sends clients to {', '.join(unreached)}"] if unreached else []),
     ]
+    stale = plan.run_kind.answers_loss and not reasons and "capacity-floor" not in plan.overrides
     return refuse(
-        "capacity-floor",
+        "stale-plan" if stale else "capacity-floor",
         f"{'; '.join(reasons) or 'the other clusters run too few'}: without {without}, {after.capacity} ready replicas would be "
         f"left for a demand of {after.demand}; the floor is {application.floor} %",
         *gone,

@@ -12,7 +12,7 @@ from failover.model.ids import Subject, ZoneName
 from failover.model.journal import Run
 from failover.model.owned_names import not_adopted
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Application, ClusterEntry, OnShortage, TrafficOrder
+from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, TrafficOrder
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordType, ZoneChange, changes_members
 from failover.model.steps import ChangeRecordsStep
@@ -204,10 +204,14 @@ def _values(
 
 
 def _owners(value: str, kind: RecordType, situation: GuardContext) -> tuple[ClusterEntry, ...]:
+    return owners_in(situation.policy, value, kind)
+
+
+def owners_in(policy: Policy, value: str, kind: RecordType) -> tuple[ClusterEntry, ...]:
     """Clusters whose endpoint is this value."""
     return tuple(
         entry
-        for entry in situation.policy.fleet.clusters
+        for entry in policy.fleet.clusters
         if value in {canonical_value(kind, own) for own in endpoint_values(entry, kind)}
     )
 

@@ -5,6 +5,7 @@ Where that is impossible, `status` must give the reason.
 """
 
 from collections.abc import Collection, Iterator, Sequence
+from math import ceil
 
 from failover.controller.state.context import Context
 from failover.execution.runs.external_changes import find_overwritten_scales
@@ -13,6 +14,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 
 from .fleet import MAIN_WORKLOADS, ZONE
+from .lost_requests import CARRIES
 from .oracles.base import Violation
 from .world import SimulatedWorld
 
@@ -74,10 +76,23 @@ def _missing_replicas(
     """The clusters that are left run fewer replicas than the whole fleet should."""
     workload = MAIN_WORKLOADS[application]
     ready = sum(world.ready(cluster, workload) for cluster in world.clusters if cluster not in lost)
-    ready += _overwritten_replicas(context, workload)
+    ready += max(_overwritten_replicas(context, workload), _given_up_by_people(world, workload))
     demand = world.demand(workload)
+    if world.is_autoscaled(workload):  # its autoscalers decide how many replicas carry the load
+        demand = ceil(demand / CARRIES)
     if ready < demand and not world.lost_runs and not _run_gives_reason(world, application, lost):
         yield f"{application} has only {ready} of {demand} replicas ready, and status gives no reason"
+
+
+def _given_up_by_people(world: SimulatedWorld, ref: WorkloadRef) -> int:
+    """A number that a person sets replaces the resting one."""
+    numbers = {
+        name: number
+        for name, cluster in world.clusters.items()
+        for _, one, number, manager in cluster.scaled_by
+        if one == ref and manager == "kubectl" and number
+    }
+    return sum(max(0, world.first_replicas(name, ref) - number) for name, number in numbers.items())
 
 
 def _overwritten_replicas(context: Context, ref: WorkloadRef) -> int:

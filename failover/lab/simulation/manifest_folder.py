@@ -6,7 +6,7 @@ from typing import Any
 
 from failover.model.codec import canonical_json
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.objects import Manifest, Manifests, ObjectRef, object_of
+from failover.model.objects import Manifest, Manifests, ObjectRef, Traits, object_of
 from failover.model.resources import Resources
 
 from .fleet import REPLICAS, WEB
@@ -74,6 +74,7 @@ class ManifestFolder:
                 body=canonical_json(self._body(ref)),
                 replicas=self.replicas if ref == SERVER else None,
                 requests=REQUESTS,
+                traits=Traits(selected=ref == SERVER and ENTRANCE not in self.missing),
             )
             for ref in PLURALS
             if ref not in self.missing

@@ -46,14 +46,16 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
 
 
 def _offered(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str, Any]]], bool]:
-    """The offered commands that change something, each with its request; and whether a run is open."""
+    """The offered commands that change something, each with its request; and whether a run is open, or its zone is yet to be read again."""
     process = world.acting
     if process is None or process.controller is None:
         return [], True
     conditions = conditions_of(process.controller.status(), world.clock.now().wall.timestamp())
     commands = dict.fromkeys(command for one in conditions for command in one.commands)
     requests = ((command, _request(command.split()[1:])) for command in commands)
-    return [(command, one) for command, one in requests if one], bool(process.controller.context.open_runs())
+    context = process.controller.context
+    busy = bool(context.open_runs()) or not context.observed.zones_since_changes()
+    return [(command, one) for command, one in requests if one], busy
 
 
 def _request(words: list[str]) -> dict[str, Any]:

@@ -255,6 +255,9 @@ class TrueState:
         found = self._outcome(cluster, application, Signal.DATA_PLANE)
         return found is Outcome.OK
 
+    def control_is_up(self, cluster: str) -> bool:
+        return self._outcome(cluster, "", Signal.CONTROL_PLANE) is Outcome.OK
+
     def wanted(self, cluster: str, ref: WorkloadRef) -> int:
         """The replicas that a workload asks for in a cluster; 0 if it is not there."""
         workload = self.clusters[ClusterName(cluster)].workloads.get(ref)

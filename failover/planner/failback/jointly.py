@@ -27,7 +27,20 @@ def plan_returns(fleet: FleetView, applications: Iterable[Application]) -> list[
         found[first[0].name] = plan_failback(fleet, first[0], room, first[1])
     returns = [found[one.name] for one in applications]
     waiting = list(_waiting_for_room(fleet, returns))
-    return [_handing_over(fleet, one, waiting, room) for one in returns]
+    parts = [_handing_over(fleet, one, waiting, room) for one in returns]
+    regained = [row for part in parts for row in part.plan.sheds if row.cluster in fleet.sources]
+    return [_with_regained(part, regained) for part in parts]
+
+
+def _with_regained(part: ApplicationSteps, regained: Sequence[Shed]) -> ApplicationSteps:
+    """Replicas that get the room of another application's substitutes have a place."""
+    plan = part.plan
+    placed = min(
+        plan.unplaced, sum(row.after - row.before for row in regained if row.owner == plan.application)
+    )
+    if not placed or plan.left_out is not None:
+        return part
+    return replace(part, plan=replace(plan, lost=plan.lost - placed, unplaced=plan.unplaced - placed))
 
 
 def _first_to_give_way(

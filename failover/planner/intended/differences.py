@@ -17,7 +17,12 @@ from failover.planner.intended.difference import Difference
 from failover.planner.intended.members import intended_answers
 from failover.planner.intended.name_differences import of_former_names, of_name
 from failover.planner.intended.names import Duties, Duty
-from failover.planner.intended.replica_differences import Starved, of_replicas, starved_clusters
+from failover.planner.intended.replica_differences import (
+    Starved,
+    lopsided_clusters,
+    of_replicas,
+    starved_clusters,
+)
 from failover.planner.intended.versions import VERSION, intended_release, lacking_in, plan_renewal
 from failover.planner.target.aim import duties_after, grown, reached_by, shrunk
 from failover.planner.target.changes import replicas_after
@@ -39,6 +44,7 @@ class Intended:
     target: Mapping[ClusterName, int]
     """The replicas that each cluster should have now. Clusters that should serve no client have none."""
     starved: tuple[Starved, ...]
+    lopsided: tuple[Starved, ...]
     names: Mapping[DNSName, frozenset[str]]
 
 
@@ -98,6 +104,7 @@ def _intended(fleet: FleetView, application: Application, duties: Duties, target
         own=own,
         target=target,
         starved=tuple(starved_clusters(fleet, application, targets)),
+        lopsided=tuple(lopsided_clusters(fleet, application, targets)),
         clusters=tuple(sorted(serving.union(+target))),
         version=release.version if release is not None else "",
         replicas={

@@ -76,6 +76,9 @@ def intended_set(
             wanted |= switched_off(held, (value,))
         elif (any(map(serves, clusters)) and not held.is_standby(value)) or (home and value in overwritten):
             wanted[value] = held.resting_weight(value)
+    secondaries = {
+        value: weight for value, weight in wanted.items() if held.is_standby(value) and not is_weighted(held)
+    }
     after = with_less_standby(with_weights(held, wanted, usual))
     if not _is_served(fleet, after, duties):
         standbys = [
@@ -84,8 +87,8 @@ def intended_set(
             if is_weighted(held) and held.is_standby(value) and any(map(serves, own[value]))
         ]
         after = with_weights(after, standby_weights(after, standbys))
-    if not _is_served(fleet, after, duties):
-        return held
+    if not _is_served(fleet, after, duties):  # a secondary still returns: the provider may fail over to it
+        return with_weights(held, secondaries) if secondaries else held
     unlisted = (value for value, clusters in own.items() if not any(one in name.clusters for one in clusters))
     return (
         after if held.steered else without(after, [value for value in unlisted if not after.weight_of(value)])

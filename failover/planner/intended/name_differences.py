@@ -124,14 +124,19 @@ def _dead_address(one: _Name, current: frozenset[str], goal: frozenset[str]) -> 
 
 
 def _left_switched(one: _Name, held: RecordSet) -> list[str]:
-    """Standbys that are still raised, and secondaries that are still off."""
+    """Standbys that are still raised, secondaries that are still off, and members that only the zone's memory has switched."""
     goal = intended_set(one.fleet, one.application, one.name, held, one.duties)
     standbys = filter(held.is_standby, held.values)
-    return [
-        value
-        for value in standbys
-        if goal.resting_weight(value) == goal.weight_of(value) != held.weight_of(value)
-    ]
+    outdated = {found.value for found in held.resting if found.overwritten} - {
+        found.value for found in goal.resting
+    }
+    return sorted(
+        outdated.union(
+            value
+            for value in standbys
+            if goal.resting_weight(value) == goal.weight_of(value) != held.weight_of(value)
+        )
+    )
 
 
 def _why_not(

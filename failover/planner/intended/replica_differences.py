@@ -2,12 +2,14 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.text import counted, some
 from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
 from failover.planner.intended.difference import Difference
 from failover.planner.needs import clients_in, need_of
 from failover.planner.service import service
@@ -52,6 +54,19 @@ def starved_clusters(fleet: FleetView, application: Application, targets: Target
                 )
 
 
+def lopsided_clusters(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Starved]:
+    """Clusters that rest with less than two thirds of the replicas that their share of the clients needs."""
+    clients = clients_in(fleet, application)
+    for target in (one for one in targets.values() if clients.known and one.at_rest):
+        resting = target.replicas.resting
+        need = need_of(fleet, application, target.workload, target.replicas.total, resting)
+        if need.autoscaled or not need.follows_names:
+            continue
+        for name, needed in service(clients, need, resting, floor=application.floor).needed.items():
+            if 0 < resting.get(name, 0) < min(LEAST_READY * needed, Fraction(int(needed))):
+                yield Starved(cluster=name, ready=resting[name], needed=ceil(needed), stuck=False)
+
+
 def of_replicas(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:
     """`targets`: those that a `sync` would reach."""
     name, sync = application.name, f"failover sync {application.name}"
@@ -62,10 +77,28 @@ def of_replicas(fleet: FleetView, application: Application, targets: Targets) ->
             yield Difference(
                 code=found[0], subject=str(ref), application=name, sentence=found[1], command=sync
             )
+    yield from _barred(fleet, application, targets)
     if torn:
         command = f"failover deploy {name}" if application.predates_together else sync
         sentence = torn_sentence(application, torn)
         yield Difference(code="torn", subject=name, application=name, sentence=sentence, command=command)
+
+
+def _barred(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:
+    """Clusters in which replicas rest, and which a `sync` cannot give the workload. Only a deploy can take objects over."""
+    name = application.name
+    for target in (one for one in targets.values() if one.counted and name not in fleet.unproven):
+        for cluster in target.goal:
+            why = fleet.creations.impossible.get((cluster, name))
+            if why and target.replicas.at(cluster).resting and fleet.state(cluster, target.ref) is None:
+                yield Difference(
+                    code="misplaced-replicas",
+                    subject=f"{name}@{cluster}",
+                    application=name,
+                    sentence=f"{cluster} lacks {target.ref}, and cannot get it: {why}",
+                    command=f"failover deploy {name}",
+                )
+                return
 
 
 def _of_workload(fleet: FleetView, application: Application, target: Target) -> tuple[str, str] | None:

@@ -11,7 +11,14 @@ from failover.model.resting import OUTSIDE, RestingReplicas
 from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.division import filled, placement_digest
-from failover.planner.target.resting import Resting, WorkloadReplicas, divided_anew, resting_of, written_total
+from failover.planner.target.resting import (
+    Resting,
+    WorkloadReplicas,
+    divided_anew,
+    has_unread_newcomer,
+    resting_of,
+    written_total,
+)
 
 
 def resting_rows(
@@ -102,6 +109,10 @@ def _deployed(fleet: FleetView, application: Application, resting: Resting, part
 def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) -> Iterator[RestingReplicas]:
     ref, placement = item.workload.ref, placement_digest(item.workload)
     placed, records = {rule.cluster for rule in item.workload.placement}, fleet.moves.records.get(ref, {})
+    if has_unread_newcomer(item, records):  # the next plan divides the total
+        placement = next(
+            (records[name].resting.placement for name in sorted(placed & records.keys())), placement
+        )
     for name, one in sorted(item.clusters.items()):
         state, known = fleet.read_state(name, ref), records.get(name)
         stands = state is None or (one.found is None and state.autoscaler is not None)

@@ -75,18 +75,25 @@ def written_total(fleet: FleetView, workload: Workload) -> int | None:
 
 
 def _with_wiped(fleet: FleetView, application: Application, item: WorkloadReplicas) -> WorkloadReplicas:
-    """A cluster that has lost the workload, as with its namespace, rests at its share of what the manifests' total lacks."""
+    """A cluster that has lost the workload, as with its namespace, rests at its share of what the manifests' total lacks.
+
+    Replicas that people have added elsewhere do not make up for it.
+    """
     workload = item.workload
     written = written_total(fleet, workload)
-    if not written or written <= item.total or application.name in fleet.unproven:
+    if not written or application.name in fleet.unproven:
         return item
     if any(rule.cluster not in item.clusters for rule in workload.placement):
         return item
-    states = (
-        (name, fleet.read_state(name, workload.ref)) for name, one in item.clusters.items() if not one.resting
-    )
-    wiped = {name for name, state in states if state and (not state.exists or is_ours(state.managers))}
+    states = {name: state for name in item.clusters if (state := fleet.read_state(name, workload.ref))}
+    empty = {name: state for name, state in states.items() if not item.at(name).resting}
+    gone = {name for name, state in empty.items() if not state.exists}
+    if written <= item.total and not gone:
+        return item
+    wiped = gone | {name for name, state in empty.items() if is_ours(state.managers)}
     shares = divided(written, workload, {}, {}) if wiped else {}
+    by_people = (name for name, state in states.items() if gone and not is_ours(state.managers))
+    written += sum(max(0, item.at(name).resting - shares.get(name, 0)) for name in by_people)
     rules = [
         replace(rule, max_replicas=shares[rule.cluster])
         for rule in workload.placement
@@ -145,13 +152,20 @@ def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
     came_back = any(state is None or (state.wanted and is_ours(state.managers)) for state in unrecorded)
     if (came_back or UNDIVIDED in digests) and (written := written_total(fleet, item.workload)) is not None:
         return written
+    if has_unread_newcomer(item, records):
+        return None
     departed = any(one.resting.replicas for name, one in records.items() if name not in placed)
     if departed or digests - {"", UNDIVIDED, placement_digest(item.workload)}:
         return sum(
-            records[name].resting.replicas if one.by_person else one.resting
+            records[name].resting.replicas if one.by_person and name not in placed else one.resting
             for name, one in item.clusters.items()
         )
     return None
+
+
+def has_unread_newcomer(item: WorkloadReplicas, records: Collection[ClusterName]) -> bool:
+    """Whether a cluster has joined the placement since the record, and what it runs is unknown. The total is unknown too."""
+    return bool(records) and any(rule.cluster not in item.clusters for rule in item.workload.placement)
 
 
 def divided_anew(
@@ -212,10 +226,16 @@ def _divided(
         places = [name for name, one in item.clusters.items() if one.resting]
         places = places or [name for name, one in item.clusters.items() if one.current]
         return item.with_resting({places[0]: total}) if len(places) == 1 else item
-    if only:
-        workload = replace(
-            workload, placement=tuple(rule for rule in workload.placement if rule.cluster in only)
-        )
-    shares = dict.fromkeys(item.clusters, 0) | divided(total, workload, item.resting, least)
-    pinned = {name: one.resting for name, one in item.clusters.items() if one.by_person}
+    placed = {rule.cluster for rule in workload.placement}
+    pinned = {name: one.resting for name, one in item.clusters.items() if one.by_person and name in placed}
+    rules = tuple(
+        rule
+        for rule in workload.placement
+        if rule.cluster not in pinned and (not only or rule.cluster in only)
+    )
+    rest, shares = max(0, total - sum(pinned.values())), dict.fromkeys(item.clusters, 0)
+    shares |= divided(rest, replace(workload, placement=rules), item.resting, least) if rules else {}
+    # What the placement has no place for stays with a cluster that has left it, so that the total is not forgotten.
+    for name in sorted(item.clusters.keys() - placed):
+        shares[name] = min(item.at(name).resting, max(0, rest - sum(shares.values())))
     return replace(item.with_resting(shares | pinned), derived=True)

@@ -47,7 +47,8 @@ def _last_scales(steps: Iterable[Step]) -> Iterable[ScaleStep]:
     ends: dict[object, ScaleStep] = {}
     for step in (one for one in steps if isinstance(one, ScaleStep)):
         known = ends.get((step.cluster, step.workload))
-        if known is None or known.before != step.after or known.after == step.before:
+        builds_on_it = known is not None and step.before < step.after <= known.before < known.after
+        if not builds_on_it:
             ends[step.cluster, step.workload] = step
     return ends.values()
 

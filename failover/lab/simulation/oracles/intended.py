@@ -76,6 +76,8 @@ class Truth(Oracle):
                     name, MAIN_WORKLOADS[application.name]
                 ):
                     continue
+                if world.serves(name, application.name) and not world.control_is_up(name):
+                    continue  # no probe fails, and its API server does not tell
                 if well:
                     yield "`status` says OK", application.name, name
                 if not pages and name not in world.left_out:
@@ -150,7 +152,8 @@ class ClientsAreServed(Oracle):
             demand = min([demand, *(int(CARRIES * count / share) for count, share in first if count)])
             lost = lost_share(world, application, shares, ready, demand) if demand else 0.0
             told = any(
-                one.severity is not Severity.INFO and application in f"{one.subject} {one.sentence}"
+                (one.severity is not Severity.INFO or one.code == "uneven")
+                and application in f"{one.subject} {one.sentence}"
                 for one in conditions
             )
             self.must(

@@ -179,6 +179,8 @@ class DryRunChangesNothing(Oracle):
 
     def _changed_just_before(self) -> bool:
         """True if the fleet changed just before the plan was shown, so that the controller may notice only now."""
+        if any(self.world.mono - at < DECISION_DELAY_S for _, _, at, _ in self.world.recovered[-1:]):
+            return True
         return self.world.mono - self.world.zones_changed_at < 2 * self.UNCHANGED_S or any(
             item.starting
             for sim_cluster in self.world.clusters.values()
@@ -300,6 +302,8 @@ class HomeInStages(Oracle):
             step.after
             for step in run.plan.steps
             if isinstance(step, ScaleStep) and step.cluster == cluster and step.workload == ref
+            if step.application
+            == application  # another's step hands over room, once its substitutes have gone
         ]
         if not grown or ref not in sim_cluster.workloads:
             return

@@ -114,6 +114,8 @@ class NoEmptyPlan(Oracle):
         if any(at - cluster.stale_read_at < DECISION_DELAY_S for cluster in self.world.clusters.values()):
             return  # an API server answers from a stale cache: the controller cannot know better
         second_preparation = bool(self.prepared) and run.plan.prepares
+        if any(self.world.was_down_within(name, "", DECISION_DELAY_S) for name in self.prepared):
+            return  # the replacements that ran there are lost too
         if set(self.prepared) & set(run.plan.sources) or second_preparation or self._moved_before(run, part):
             return  # clients need fewer there than are wanted
         lost = sum(self.world.clusters[name].workloads[ref].wanted for name in run.plan.sources)

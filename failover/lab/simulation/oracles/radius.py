@@ -171,9 +171,11 @@ class CapacityFloor(Oracle):
                 for name in self._clusters_at(gone)
                 if not self.world.was_failing_within(name, application.name, DECISION_DELAY_S)
             )
-            # A cluster that runs no replica serves nobody, so its address may leave whatever the others carry.
+            # A cluster that runs no replica, or none of one part, serves nobody, so its address may leave whatever the others carry.
+            main = MAIN_WORKLOADS[application.name]
+            needed = self.world.parts if main in self.world.parts else (main,)
             emptied = run.plan.run_kind not in (*UNPLANNED, RunKind.DRAIN) and not any(
-                self.world.ready(name, MAIN_WORKLOADS[application.name]) or self.world.is_dead(name)
+                all(self.world.ready(name, ref) for ref in needed) or self.world.is_dead(name)
                 for name in self._clusters_at(gone)
             )
             self.must(

@@ -106,9 +106,14 @@ class RestingOracle(Oracle, ABC):
         by_people = self.by_people(ref)
         if by_people and (edited or ref in self.moved or (deployed and by_people[0][0] < self.deployed_at)):
             return False
+        wiped = {name for name, one in world.deleted if one == ref}
+        if any(name in wiped for _, name, _, _ in by_people) or (divided and wiped and edited):
+            return False  # nothing records the number of a workload that is deleted while it rests
         crowded = any(BATCH in cluster.workloads for cluster in world.clusters.values())
         opened = any(name == STANDBY for one in world.parts for _, name, _, _ in self.by_people(one))
-        if (crowded and by_people) or (ref in world.parts and (opened or ref in self.moved)):
+        if (crowded and any(map(self.by_people, self.refs))) or (
+            ref in world.parts and (opened or ref in self.moved)
+        ):
             return False  # a number may not fit, and a cluster that gets one part needs the others too
         if ref == BOOKS and (by_people or edited):
             return False

@@ -1,0 +1,27 @@
+"""Checks that the clusters which a name is about to gain after a loss still run what the plan saw ready there (I11)."""
+
+from failover.controller.state.context import Context
+from failover.execution.guards.record_rules import owners_in
+from failover.execution.guards.rules import refuse
+from failover.model.journal import Run
+from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep
+
+
+def emptied_meanwhile(context: Context, run: Run, step: ChangeRecordsStep) -> Refusal | None:
+    """A run may be halted for minutes between its waits and this step. After the refusal, automation plans anew."""
+    added = {
+        entry.name
+        for item in (step.changes if run.plan.run_kind.answers_loss else ())
+        for value in set(item.after.answered) - set(item.before.answered if item.before else ())
+        for entry in owners_in(context.policy, value, item.after.record_type)
+    }
+    parts = (part for part in run.plan.applications if added and part.application == step.application)
+    for row in (row for part in parts for row in part.placements):
+        counted_on = row.cluster in added and row.ready and row.after
+        if counted_on and context.observed.ready_at(row.cluster, row.workload) == 0:
+            return refuse(
+                "stale-plan",
+                f"{row.cluster} has no ready replica of {row.workload} any more, and gets no clients",
+            )
+    return None
