@@ -26,7 +26,7 @@ def nodes_result(seen: ClusterInventory) -> ProbeResult:
 def workloads_result(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> ProbeResult:
     """`ok` if all wanted replicas of these workloads are ready.
 
-    A missing object wants none. It is named, because the cluster cannot receive its replicas.
+    A missing object wants none. It is named: without manifests, the cluster cannot receive its replicas.
     """
     states = [(ref, seen.workload(ref)) for ref in refs]
     absent = [str(ref) for ref, state in states if state is None or not state.exists]
@@ -34,7 +34,7 @@ def workloads_result(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> Pro
     ready = sum(min(state.ready, state.wanted) for _, state in states if state is not None)
     detail = f"{ready} of {wanted} replicas are ready"
     if absent:
-        detail += f"; cannot receive replicas of {', '.join(absent)}, which does not exist there: create it with 0 replicas"
+        detail += f"; {', '.join(absent)} does not exist there"
     outcome = Outcome.OK if ready >= wanted else Outcome.WRONG_ANSWER
     return ProbeResult(outcome=outcome, detail=detail[:DETAIL_MAX])
 

@@ -308,7 +308,8 @@ def _rule(rule: Row) -> str:
 
 
 def _reading(found: Row, cluster: str) -> str:
-    return f"{found['outcome']}, {without_name(found['detail'], cluster)} ({age(found['seen_at'])} ago)"
+    outcome = "not ready" if found["outcome"] == "wrong-answer" else found["outcome"]
+    return f"{outcome}, {without_name(found['detail'], cluster)} ({age(found['seen_at'])} ago)"
 
 
 def _refusal(item: Refusal, domain: str) -> None:

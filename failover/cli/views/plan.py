@@ -99,8 +99,8 @@ def _application(part: Row, steps: list[Row], *, wide: bool) -> None:
         last = len(headings) if wide else -1
         render.table(headings[:last], [row[:last] for row in rows], indent="  ", wide=wide)
     sentences = [*_autoscalers(name, steps), *_records(part, steps), *part["notes"]]
-    if part.get("release") and not (objects or rows or sentences):
-        sentences = ["every cluster has it"]
+    if not (objects or rows or sentences):
+        sentences = ["every cluster has it" if part.get("release") else "nothing changes"]
     for sentence in sentences:
         render.paragraph(sentence, indent="  ")
 
