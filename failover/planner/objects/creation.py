@@ -159,6 +159,10 @@ def _lacking(
     foreign = [row for row in rows if row.standing is Standing.NOT_OURS and row.object.kind != "Namespace"]
     if refused:
         return lacking, f"{seen.cluster} refuses {refused[0][0]}: {refused[0][1]}"
+    gone = {ref.name for ref in refs if ref.kind == "Namespace"}
+    unread = (Standing.UNKNOWN, Standing.OWED)
+    if unknown := [row.object for row in rows if row.standing in unread and row.object.namespace in gone]:
+        return lacking, f"{seen.cluster} has lost its namespace, and {unknown[0]} is not at hand"
     if lacking and foreign:
         return lacking, f"{some(str(row.object) for row in foreign)} in {seen.cluster} is not ours"
     return lacking, ""

@@ -84,12 +84,16 @@ class RestingOracle(Oracle, ABC):
         return sorted(found)
 
     def division(self, ref: WorkloadRef) -> Division:
-        """A person's number replaces the record, unless it is one of ours or only stops duplicates."""
+        """A person's number replaces the record, unless it is one of ours or only stops duplicates. No reading may have shown the
+        numbers before it.
+        """
         found = {name: {number} for name, number in self.began[ref].items()}
+        ever = {name: set(numbers) for name, numbers in found.items()}
         for at, name, number, manager in self.by_people(ref):
             sent = [one for when, one in self.sent[name, ref] if when <= at]
             unclear = manager == RESTORED or not number or number in sent or ref == BOOKS
-            found[name] = {number, *(found[name] if unclear else ())}
+            ever[name].add(number)
+            found[name] = {number, *(ever[name] if number in sent else found[name] if unclear else ())}
         return found
 
     def is_known(self, ref: WorkloadRef, *, divided: bool) -> bool:
@@ -194,7 +198,8 @@ class AutoscalersAreAsBefore(Oracle):
             workload = cluster.workloads[API]
             assert workload.autoscaler is not None
             limits = (workload.autoscaler.min_replicas, workload.autoscaler.max_replicas)
-            if limits != (AUTOSCALER.min_replicas, AUTOSCALER.max_replicas):
+            restored = any(ref == API and who == RESTORED for _, ref, _, who in cluster.scaled_by)
+            if limits != (AUTOSCALER.min_replicas, AUTOSCALER.max_replicas) and not restored:
                 found.append(f"the autoscaler of {API} in {name} has the limits {limits}")
             by_people = any(
                 ref == API and not who.startswith(NO_PERSON) for _, ref, _, who in cluster.scaled_by
