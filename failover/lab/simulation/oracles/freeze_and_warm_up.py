@@ -79,13 +79,13 @@ class CorrelatedFreezes(EvidenceOracle):
         return most
 
     def _moved_away(self) -> set[str]:
-        """Regions that finished runs moved clients away from, and that may not have been healthy since."""
+        """Regions whose loss or drain a finished run has answered, and that may not have been healthy since."""
         timing = self.world.policy.fleet.timing
         healthy_s = timing.rise * timing.interval_s + timing.hold_down_max_s
         return {
             str(self.world.region_of(name))
             for run in self.runs.by_id.values()
-            if run.closed and run.dns_written and run.plan.run_kind in MOVING
+            if run.closed and (run.dns_written or run.unplanned) and run.plan.run_kind in MOVING
             for name in run.plan.sources
             if self.world.longest_service_s(name, run.at) < healthy_s
         }
