@@ -102,6 +102,7 @@ def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
         and before
         and not known.resting.autoscaled
         and before not in (known.set_to, known.replaced, *known.unsure)
+        and (before, step.after) != (step.before, known.set_to)  # a superseded run has sent the same change
     ):
         known = replace(known, resting=replace(known.resting, replicas=before), set_to=before)
     return (

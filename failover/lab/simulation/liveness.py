@@ -129,6 +129,13 @@ def _has_reason(context: Context, application: str, lost_regions: Collection[Reg
     return refused or any(application in run.applications for run in context.open_runs())
 
 
+def _died_while_starting(context: Context, application: str, lost: Sequence[ClusterName]) -> bool:
+    """Replicas that no reading has shown ready are no demand. Automation does not replace them, and `status` offers a `sync`."""
+    readings = (context.observed.inventories.get(name) for name in lost)
+    states = (seen.workload(MAIN_WORKLOADS[application]) for seen in readings if seen is not None)
+    return any(state is not None and state.wanted and not state.ready for state in states)
+
+
 def _run_gives_reason(world: SimulatedWorld, application: str, lost: Sequence[ClusterName]) -> bool:
     """True if a finished run explains missing replicas.
 
@@ -151,7 +158,10 @@ def _run_gives_reason(world: SimulatedWorld, application: str, lost: Sequence[Cl
     was_shed = any(
         item.owner == application for run in runs for part in run.plan.applications for item in part.sheds
     )
-    differences = process.controller.status()["differences"] if was_shed or world.ever_edited else ()
+    offered = (
+        was_shed or world.ever_edited or _died_while_starting(process.controller.context, application, lost)
+    )
+    differences = process.controller.status()["differences"] if offered else ()
     shed = shed or any(
         (one["code"], one["application"]) == ("too-few-replicas", application) for one in differences
     )

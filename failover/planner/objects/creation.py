@@ -79,7 +79,7 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
     for release in snapshot.releases:
         proven = deploys or _runs_somewhere(release, states)
         for seen in recent:
-            lacking, why = _lacking(release, seen, deploys=deploys)
+            lacking, why = _lacking(release, seen, deploys=deploys, adopts=ADOPT in request.overrides)
             place = (seen.cluster, release.application)
             if why or (lacking and not proven):
                 impossible[place] = (
@@ -131,7 +131,7 @@ def _webhooks(
 
 
 def _lacking(
-    release: Release, seen: ClusterObjects, *, deploys: bool
+    release: Release, seen: ClusterObjects, *, deploys: bool, adopts: bool
 ) -> tuple[tuple[tuple[ObjectRow, WantedObject], ...], str]:
     """What a cluster lacks of a release, and why it cannot get it ("" if it can).
 
@@ -163,7 +163,7 @@ def _lacking(
     unread = (Standing.UNKNOWN, Standing.OWED)
     if unknown := [row.object for row in rows if row.standing in unread and row.object.namespace in gone]:
         return lacking, f"{seen.cluster} has lost its namespace, and {unknown[0]} is not at hand"
-    if lacking and foreign:
+    if lacking and foreign and not adopts:
         return lacking, f"{some(str(row.object) for row in foreign)} in {seen.cluster} is not ours"
     return lacking, ""
 

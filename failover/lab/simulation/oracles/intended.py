@@ -135,9 +135,11 @@ def _outgrown(world: SimulatedWorld) -> bool:
 
 
 def _version(world: SimulatedWorld, cluster: ClusterName, ref: ObjectRef) -> str:
-    """The digest of the manifest that was applied last; "" for an object that is missing, not ours, or in no manifest."""
+    """The digest of the manifest that was applied last; "" for an object that is missing, not ours, or that a deploy may have left out (I36)."""
     assert world.folder is not None
-    found = world.clusters[cluster].objects.find(key_of(ref)) if ref not in world.folder.missing else None
+    found = (
+        world.clusters[cluster].objects.find(key_of(ref)) if ref not in world.folder.ever_missing else None
+    )
     return str((found["metadata"].get("annotations") or {}).get(DIGEST_ANNOTATION, "")) if found else ""
 
 
