@@ -60,6 +60,8 @@ class RestingRecord:
     """Of our first change."""
     replaced: int | None = None
     """Our last number, where a plan has found another one. That reading may have come from a stale cache."""
+    replaced_limits: FormerLimits | None = later(None)
+    """The same for an autoscaler's limits."""
 
     @property
     def standing(self) -> int:

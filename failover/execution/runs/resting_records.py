@@ -78,6 +78,7 @@ def _recorded(known: RestingRecord | None, row: RestingReplicas, run: RunId) -> 
             run=run,
             set_to=row.replicas if row.found is None else row.found,
             replaced=known.set_to if known is not None and known.changed_at is not None else None,
+            replaced_limits=known.limits if known is not None else None,
         )
     return replace(known, resting=row, run=run, unsure=())
 
@@ -91,7 +92,7 @@ def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
     known = replace(known, changed_at=progress.since, since=known.since or progress.since)
     if step.field is ScaleField.AUTOSCALER_MIN:
         known, limits = (
-            replace(known, resting=replace(known.resting, autoscaled=True)),
+            replace(known, resting=replace(known.resting, autoscaled=True), replaced_limits=None),
             _limits(known, step, before),
         )
         if landed:
@@ -114,7 +115,7 @@ def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
 
 def _limits(known: RestingRecord, step: ScaleStep, before: int) -> FormerLimits | None:
     """None once the former limits are back."""
-    former = known.limits
+    former = known.limits or known.replaced_limits
     if former is None or before not in (former.minimum_set, *known.unsure):
         former = FormerLimits(minimum=before, minimum_set=before)
     if step.after <= former.minimum:

@@ -161,6 +161,7 @@ def _run_gives_reason(world: SimulatedWorld, application: str, lost: Sequence[Cl
     offered = (
         was_shed or world.ever_edited or _died_while_starting(process.controller.context, application, lost)
     )
+    offered = offered or any(part.unplaced for run in runs for part in run.plan.applications)
     differences = process.controller.status()["differences"] if offered else ()
     shed = shed or any(
         (one["code"], one["application"]) == ("too-few-replicas", application) for one in differences

@@ -152,7 +152,7 @@ def client_shares(fleet: FleetView, application: Application, held: RecordSet) -
         return held.shares()
     replicas = {
         str(cluster): sum(
-            state.wanted - fleet.spare(cluster, ref)
+            max(0, state.wanted - fleet.spare(cluster, ref))
             for ref in application.workloads_at(cluster)
             if (state := fleet.state(cluster, ref)) is not None
         )

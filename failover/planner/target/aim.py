@@ -121,7 +121,9 @@ def too_small(
     found, reached = {}, reached_by(fleet, application, duties)
     for target in (one for one in targets.values() if not one.at_rest):
         for name, least in service_of(fleet, application, target, reached).starved().items():
-            rests = not target.others_away and target.goal.get(name, 0) >= target.replicas.at(name).resting
+            rests = not target.others_away and 0 < target.replicas.at(name).resting <= target.goal.get(
+                name, 0
+            )
             if name in new and name in target.goal and not rests:
                 found[name] = (
                     f"{name} can run {target.goal[name]} replicas of {target.ref}, and its share of the clients needs at least {least}"

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from failover.kube.fence import DIGEST_ANNOTATION
 from failover.lab.simulation import trace
 from failover.lab.simulation.autoscalers import MANAGER
-from failover.lab.simulation.fleet import BATCH, MAIN_WORKLOADS, REPLICAS, ZONE
+from failover.lab.simulation.fleet import BATCH, MAIN_WORKLOADS, REPLICAS, WEIGHTED, ZONE
 from failover.lab.simulation.lost_requests import CARRIES, answered_shares, lost_share
 from failover.lab.simulation.manifest_folder import SERVER, SETTINGS, TOKEN
 from failover.lab.simulation.simulated_targets import key_of
@@ -117,7 +117,7 @@ def _unsettled(world: SimulatedWorld) -> Iterator[str]:
         found = published(world, application)
         if application.dns[0].steered:  # members that the policy does not list are their owner's
             whole, found = whole - world.standbys(application.name), found & listed
-        if whole and found != whole and not (found < whole and _outgrown(world)):
+        if whole and found != whole and not (found & listed <= whole and _outgrown(world)):
             yield f"the name of {application.name} holds {sorted(found)}, not {sorted(whole)}"
     for one in (SETTINGS, TOKEN, SERVER) if world.folder is not None else ():
         if len(versions := {_version(world, name, one) for name in world.clusters} - {""}) > 1:
@@ -125,13 +125,24 @@ def _unsettled(world: SimulatedWorld) -> Iterator[str]:
 
 
 def _outgrown(world: SimulatedWorld) -> bool:
-    """Whether people have set numbers that a crowded fleet has no room for. A failback to such a cluster needs an override."""
+    """Whether people's numbers or weights ask for more than a crowded fleet has room for.
+
+    A failback to such a cluster needs an override, and the floor may keep another one in the name.
+    """
     clusters = world.clusters.values()
-    return any(BATCH in cluster.workloads for cluster in clusters) and any(
+    by_people = any(
         number > REPLICAS and not manager.startswith(("failover", MANAGER))
         for cluster in clusters
         for _, _, number, manager in cluster.scaled_by
     )
+    return any(BATCH in cluster.workloads for cluster in clusters) and (
+        by_people or divided_by_weights(world)
+    )
+
+
+def divided_by_weights(world: SimulatedWorld) -> bool:
+    """Whether an edit of the placement may have divided `shop` anew, by unequal weights."""
+    return world.trait == WEIGHTED and any(name == "shop" for name, _ in world.ever_edited)
 
 
 def _version(world: SimulatedWorld, cluster: ClusterName, ref: ObjectRef) -> str:

@@ -259,8 +259,11 @@ class DebtsWhileWanted(Oracle):
         if folder is None:
             return
         if isinstance(event, trace.CommandAnswered) and "error" not in event.answer:
+            outcome = event.answer.get("expected_outcome")
+            refused = isinstance(outcome, dict) and outcome.get("state") == "refused"
             if event.verb == "start" and event.request.get("kind") == RunKind.DEPLOY:
-                self.wanted = set(PLURALS) - folder.missed_by.get(event.holder, frozenset())
+                named = set(PLURALS) - folder.missed_by.get(event.holder, frozenset())
+                self.wanted = named & self.wanted if refused else named
             return
         opened = self.runs.decision(event)
         if opened is not None and opened.plan.run_kind.removes_objects:

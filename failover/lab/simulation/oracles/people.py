@@ -358,6 +358,12 @@ class HomeIsRestored(Oracle):
         empty = application == SHOP and bool(self.world.parts) and cluster == STANDBY
         return empty or cluster in self.world.standbys(application)
 
+    def _rests_empty(self, run: TrackedRun, value: str, application: str) -> bool:
+        """A person had deleted the workload there when the move began."""
+        place = (self.world.cluster_at(value), MAIN_WORKLOADS[application])
+        empty = {(row.cluster, row.workload) for row in run.plan.resting or () if not row.replicas}
+        return place in self.world.deleted and place in empty
+
     def _check_home(self, run: TrackedRun, at: float) -> None:
         """An application whose replicas found no room there is reported as partial."""
         parts = (part for part in run.plan.applications if part.left_out is None)
@@ -370,6 +376,7 @@ class HomeIsRestored(Oracle):
             and self.world.cluster_at(value) in run.plan.sources
             and (application, self.world.cluster_at(value)) not in self.world.ever_edited
             and not self._is_idle_standby(value, application)
+            and not self._rests_empty(run, value, application)
         )
         self.must(not missing, at, f"{run.id} is done, but did not restore {', '.join(missing)}")
 

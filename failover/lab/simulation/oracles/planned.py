@@ -161,12 +161,12 @@ class TargetsHaveRoom(Oracle):
             or found_after_crash(event)
         ):
             return  # the controller cannot know of a fault this recent
+        parts = [part for part in run.plan.applications if part.left_out is None]
+        after = {(row.cluster, row.workload): row.after for part in parts for row in part.placements}
+        after |= {(shed.cluster, shed.workload): shed.after for part in parts for shed in part.sheds}
         asked: dict[ClusterName, int] = defaultdict(int)
-        for part in run.plan.applications:
-            for row in part.placements if part.left_out is None else ():
-                asked[row.cluster] += self._cpu_m(row.cluster, row.workload, row.after)
-            for shed in part.sheds if part.left_out is None else ():
-                asked[shed.cluster] += self._cpu_m(shed.cluster, shed.workload, shed.after)
+        for (name, ref), replicas in after.items():
+            asked[name] += self._cpu_m(name, ref, replicas)
         for name, cpu_m in asked.items():
             if cpu_m > 0:
                 cluster = self.world.clusters[name]
