@@ -22,6 +22,7 @@ _CHURN = "kube/test_following.py::test_after_churn_and_every_fault_the_table_equ
 LONG = (
     "crashpoints/test_one_point_of_every_kind.py",
     "databases/test_cloudnative_pg.py",
+    "databases/test_cloudnative_pg_with_witness.py",
     "databases/test_patroni.py::test_a_real_api_server",
     "databases/test_real_patroni.py",
     "differential/",

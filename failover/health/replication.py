@@ -139,7 +139,8 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
         return replace(member, diverged=sentence, follows=False, safe=None)
     if look.position is None:
         return replace(member, follows=look.streaming and look.estimate is not None)
-    rival = look.source is not None and seen.member(look.source).look.role is MemberRole.WRITER
+    # The last records of another writer, also of one that is being stopped, would pass for progress.
+    rival = look.source is not None and not _passes_on(seen.member(look.source))
     if (rival or look.source in deposed) and look.source != seen.writer and seen.writer not in deposed:
         return replace(member, follows=False, baseline=None)
     advanced = member.baseline is not None and look.position > member.baseline
@@ -150,6 +151,11 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
         member = replace(member, follows=True, diverged="")
     reached = [one for one in seen.samples if member.follows and one.position <= look.position]
     return replace(member, safe=reached[-1]) if reached else member
+
+
+def _passes_on(source: MemberState) -> bool:
+    """Whether a copy of this member gets the writer's log through it."""
+    return source.follows and source.look.role is MemberRole.COPY
 
 
 def _needed(samples: tuple[Sample, ...], members: tuple[MemberState, ...]) -> tuple[Sample, ...]:

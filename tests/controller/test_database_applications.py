@@ -147,3 +147,17 @@ def test_who_may_move_a_writer(role: Role, applications: tuple[str, ...], kind: 
         assert fleet.orders.writers() == [SOUTH if allowed else NORTH]
 
     play(story, with_cart(database_policy(), beside=False))
+
+
+def test_clients_that_a_switch_by_other_tools_has_left_beside_a_copy_page() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.orders.configure(NORTH, fenced=False, source=SOUTH)
+        await fleet.until(lambda: not fleet.orders.writers(), seconds=30)
+        await fleet.clock.sleep(1)
+        fleet.orders.configure(SOUTH, fenced=False, source=None)
+        await fleet.until(lambda: "dead-address" in fleet.pages(), seconds=90)
+        await fleet.type(fleet.conditions()["dead-address"].commands[0])
+        await fleet.clock.sleep(40)
+        assert (fleet.published(), fleet.named_writer(), fleet.conditions()) == ([SOUTH], SOUTH, {})
+
+    play(story, database_policy())

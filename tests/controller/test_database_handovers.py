@@ -24,7 +24,7 @@ def test_the_promotion_does_not_wait_for_its_start_unless_that_position_is_an_ol
 
         vars(world)["look"] = look
         run = await fleet.carry_out("switch", "orders", cluster=SOUTH)
-        assert (run.state is RunState.DONE, world.writers()) == ((False, []) if stale else (True, [SOUTH]))
+        assert (run.state, world.writers()) == (RunState.PARTIAL, [] if stale else [SOUTH])
         assert world.lost(SOUTH) == []
 
     play(story, database_policy())

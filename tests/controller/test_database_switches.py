@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from failover.model.changes import DatabaseChange
+from failover.model.database_steps import DatabaseAction
 from failover.model.databases import DatabaseUse, Driver
 from failover.model.errors import Refused
 from failover.model.ids import ApplicationName
@@ -86,6 +88,25 @@ def test_a_switch_stays_through_sync_and_failback() -> None:
         assert fleet.conditions() == {}
 
     play(story, database_policy(members=3))
+
+
+def test_a_switch_after_which_the_old_writer_follows_nothing_is_not_done() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        def on_change(change: DatabaseChange) -> None:
+            world.members[NORTH].faults.cut = change.action is DatabaseAction.PROMOTE
+
+        world = fleet.orders
+        world.on_change = on_change
+        run = await fleet.type("failover database switch orders --to south-1")
+        assert (run.state, "north-1 must follow south-1 as a copy" in run.sentence) == (
+            RunState.PARTIAL,
+            True,
+        )
+        assert_all_at(fleet, SOUTH, [0, 6, 0])
+        assert "copy-behind" in fleet.conditions()
+        print(fleet.conditions())
+
+    play(story, database_policy())
 
 
 def test_a_drain_of_some_applications_leaves_the_database() -> None:

@@ -69,13 +69,11 @@ def member_manifest(cluster: str, *, writer: str, instances: int = 1) -> dict[st
 
 
 class PostgresFleet(RealFleet):
-    """The application `shop` is beside the database `orders`."""
+    """The application `shop` is beside the database `orders`. `lab`: further arguments of `make_lab`."""
 
-    def __init__(self, folder: Path, regions: Sequence[Region], bind: BindPair) -> None:
-        application = ["shop", 1, 4, "auto", {"policy": USES}]
-        super().__init__(
-            folder, [one.plane for one in regions], bind, applications=[application], timing=NO_HOLD_DOWN
-        )
+    def __init__(self, folder: Path, regions: Sequence[Region], bind: BindPair, **lab: Any) -> None:
+        applications, planes = [["shop", 1, 4, "auto", {"policy": USES}]], [one.plane for one in regions]
+        super().__init__(folder, planes, bind, applications=applications, timing=NO_HOLD_DOWN, **lab)
         self.regions = {one.name: one for one in regions}
         vantages = (replace(one, region="") if one.region == "west" else one for one in self.lab.vantages)
         self.lab = replace(self.lab, clusters=self.lab.clusters[:2], vantages=tuple(vantages))
@@ -132,11 +130,20 @@ class PostgresFleet(RealFleet):
         generation = load(self.policies).policy.generation
         self.until(lambda status: status["generation"] == generation, PATIENCE_S)
 
+    def acting(self) -> str:
+        """The region whose controller leads, of several."""
+
+        def leaders(status: dict[str, Any]) -> list[str]:
+            names = (one["vantage"] for one in status["controllers"] if one["state"] == "acts")
+            return [name for name in names if self.runs(f"controller-{name}")]
+
+        return leaders(self.until(leaders, PATIENCE_S))[0]
+
     def failover(self, *words: str, expect: int | None = 0) -> str:
         """All that the command prints."""
         environment = {
             **os.environ,
-            "FAILOVER_STATE": str(self.state),
+            "FAILOVER_STATE": str(self.state_of(self.acting()) if self.lab.sites else self.state),
             "FAILOVER_POLICIES": str(self.policies),
         }
         command = [sys.executable, "-m", "failover", *words]
@@ -193,8 +200,9 @@ class PostgresFleet(RealFleet):
                 reader.join()
 
     def kill_region(self, cluster: str) -> None:
-        """The region dies."""
-        for name in _processes_of(cluster):
+        """The region dies, with its controller and its member of etcd if it has them."""
+        region = cluster.removesuffix("-1")
+        for name in (f"controller-{region}", f"etcd-{region}", *_processes_of(cluster)):
             self.kill(name)
         self.regions[cluster].kill()
 
@@ -250,12 +258,12 @@ def create_members(regions: Sequence[Region]) -> None:
 
 
 @contextmanager
-def fleet_over(folder: Path, regions: Sequence[Region]) -> Iterator[PostgresFleet]:
+def fleet_over(folder: Path, regions: Sequence[Region], **lab: Any) -> Iterator[PostgresFleet]:
     with ExitStack() as stack:
         bind = BindPair(folder / "bind", zones=(ZONE,))
         stack.callback(bind.stop)
         bind.start()
-        fleet = PostgresFleet(folder / "fleet", regions, bind)
+        fleet = PostgresFleet(folder / "fleet", regions, bind, **lab)
         stack.callback(fleet.stop)
         fleet.prepare()
         fleet.write_database()
@@ -272,8 +280,8 @@ def fleet_over(folder: Path, regions: Sequence[Region]) -> Iterator[PostgresFlee
 
 
 @contextmanager
-def postgres_fleet(folder: Path) -> Iterator[PostgresFleet]:
+def postgres_fleet(folder: Path, **lab: Any) -> Iterator[PostgresFleet]:
     with running_regions(folder, (NORTH, SOUTH), NAMESPACE) as regions:
         create_members(regions)
-        with fleet_over(folder, regions) as fleet:
+        with fleet_over(folder, regions, **lab) as fleet:
             yield fleet

@@ -251,15 +251,11 @@ def clone_anew(fleet: PostgresFleet, cluster: str, writer: str, instances: int) 
     fleet.until_current(writer)
 
 
-def test_after_a_death_the_printed_time_holds_and_the_returning_writer_is_fenced(
-    fleet: PostgresFleet,
-) -> None:
-    fleet.write_database()
-    fleet.until_loaded()
-    fleet.until_current(NORTH)
-    began, north = now(), fleet.regions[NORTH]
+def lose_the_north_and_promote(fleet: PostgresFleet) -> None:
+    """The north acknowledges writes that the south does not get, and dies. The page's command promotes, and its time must hold."""
+    began = now()
     until_writes(fleet, NORTH, 100)
-    north.network.cut_pods(cut=True)
+    fleet.regions[NORTH].network.cut_pods(cut=True)
     until_writes(fleet, NORTH, 50)
     fleet.kill_region(NORTH)
     page = until_condition(fleet, "no-writer", lambda one: "may be lost" in one.sentence)
@@ -273,6 +269,16 @@ def test_after_a_death_the_printed_time_holds_and_the_returning_writer_is_fenced
     print(
         f"{len(lost)} writes were lost, the first one {(lost[0].at - printed).total_seconds():.1f} s after the printed time"
     )
+
+
+def test_after_a_death_the_printed_time_holds_and_the_returning_writer_is_fenced(
+    fleet: PostgresFleet,
+) -> None:
+    fleet.write_database()
+    fleet.until_loaded()
+    fleet.until_current(NORTH)
+    began, north = now(), fleet.regions[NORTH]
+    lose_the_north_and_promote(fleet)
 
     north.network.cut_pods(cut=False)
     fleet.revive(NORTH)

@@ -58,7 +58,11 @@ class RoleWaits:
             handover = member.look.handover if step.until is Until.DEMOTED else None
             seen = "tells its last position" if handover is not None else f"answers as {member.look.role}"
             return StepDone(step=step.id, note=f"{step.cluster} {seen}", handover=handover)
-        if step.until is Until.CAUGHT_UP and min(waited_s, state.silent_s(now)) > FRESH_S:
+        # These waits would keep a promotion out.
+        needs_writer = step.until is Until.CAUGHT_UP or (
+            step.until is Until.FOLLOWS and not state.may_be_electing(now)
+        )
+        if needs_writer and min(waited_s, state.silent_s(now)) > FRESH_S:
             return _failed(step, "no-writer", f"the writer at {writer} no longer answers")
         if waited_s > step.deadline_s:
             return _failed(step, f"not-{step.until}", f"{step.reason}, but after {waited_s:.0f} s: {lacks}")

@@ -29,6 +29,8 @@ from failover.supervision import cancel_and_wait, start_task
 DATABASES_KEY = "databases"
 PROOF_LOOKS, PROOF_PAUSE_S = 4, 0.5
 """A command that has just begun to look needs several answers to see that a copy follows."""
+COPY_AFTER_S = 0.6
+"""Time for the writer's answer to arrive, and for its log to be replayed in another region."""
 NOT_ASKED = "it has not answered since this controller started"
 
 
@@ -86,7 +88,16 @@ class DatabaseWatch:
         while True:
             began = clock.now().mono
             await self.look(name, cluster)
-            await clock.sleep(max(0.05, began + LOOK_EVERY_S - clock.now().mono))
+            await clock.sleep(max(0.05, self._next_look(name, cluster, began) - clock.now().mono))
+
+    def _next_look(self, name: DatabaseName, cluster: ClusterName, began_mono: float) -> float:
+        """A copy is asked shortly after the writer, so that a sample counts for it in the same round."""
+        _, seen = self._seen.get(name, ("", Replication()))
+        due = began_mono + LOOK_EVERY_S
+        if seen.wrote_mono is None or seen.writer == cluster:
+            return due
+        half = LOOK_EVERY_S / 2
+        return due + (seen.wrote_mono + COPY_AFTER_S - due + half) % LOOK_EVERY_S - half
 
     async def look(self, name: DatabaseName, cluster: ClusterName) -> MemberState:
         """Asks one member now. A failure is part of the result."""

@@ -132,9 +132,8 @@ def _close(run: Run, *, stopping: bool) -> Close | None:
         return None
     if not failed:
         left = outcome_of(run.plan, run).summary
-        sentence = (
-            f"all {len(changing)} changes done and read back{f'; still missing: {left}' if left else ''}"
-        )
+        made = f"all {len(changing)} changes done and read back" if changing else "no change was needed"
+        sentence = f"{made}; still missing: {left}" if left else made
         return Close(state=RunState.DONE, sentence=sentence)
     causes = "; ".join(missing(run))
     sentence = f"{changed} of {len(changing)} changes done, the rest failed: {causes}"

@@ -212,7 +212,8 @@ def _behind(found: Situation, name: ClusterName) -> str:
     began = now.mono if state.seen.began_mono is None else state.seen.began_mono
     settled_s = min(
         now.mono - began,
-        (now.wall - state.record.at).total_seconds() if state.record.at else limit_s + PATIENCE_S,
+        # The wall clock may have been set back since.
+        abs((now.wall - state.record.at).total_seconds()) if state.record.at else limit_s + PATIENCE_S,
     )
     if settled_s < PATIENCE_S or (lag_s is not None and lag_s <= limit_s):
         return ""

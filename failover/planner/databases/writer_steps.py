@@ -22,6 +22,8 @@ DEADLINES_S = {
     Until.FOLLOWS: 600.0,
 }
 """A smart shutdown of CloudNativePG waits 180 s for open connections. Aurora's failover takes minutes."""
+DEMOTED_FOLLOWS_S = 120.0
+"""A demoted writer has nothing to rewind, so it gets less time than one that rejoins."""
 
 
 @dataclass(slots=True)
@@ -58,7 +60,7 @@ class Chain:
         )
         self.needs, self.steps = (step.id,), (*self.steps, step)
 
-    def wait(self, until: Until, cluster: ClusterName, reason: str) -> None:
+    def wait(self, until: Until, cluster: ClusterName, reason: str, deadline_s: float | None = None) -> None:
         lag_s = self.database.max_lag_s if until in (Until.CAUGHT_UP, Until.LAST_POSITION) else 0.0
         step = WaitDatabaseStep(
             id=StepId(f"{until}:{self.database.name}:{cluster}"),
@@ -67,7 +69,7 @@ class Chain:
             database=self.database.name,
             cluster=cluster,
             until=until,
-            deadline_s=DEADLINES_S[until] + lag_s,
+            deadline_s=deadline_s or DEADLINES_S[until] + lag_s,
             needs=self.needs,
             reason=reason,
         )
@@ -122,6 +124,16 @@ def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
             chain.change(DatabaseAction.FOLLOW, name, f"the copy at {name} follows {target}", other=target)
             steps += chain.steps
     return steps
+
+
+def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
+    """A planned move is done once the old writer follows the new one: until then the database may have no copy."""
+    found, former = decision.situation, decision.situation.state.writer
+    database, chain = found.database, Chain(found.database, part_name(found.database.name), needs)
+    if decision.way is Way.PLANNED and database.driver.demotes_first and former is not None:
+        reason = f"{former} must follow {decision.target} as a copy"
+        chain.wait(Until.FOLLOWS, former, reason, DEMOTED_FOLLOWS_S + database.max_lag_s)
+    return chain.steps
 
 
 def name_change(found: Situation, snapshot: Snapshot, writer: ClusterName) -> RecordChange | Refusal | None:

@@ -106,6 +106,7 @@ def _dead_address(one: _Name, current: frozenset[str], goal: frozenset[str]) -> 
         whys = {c: _why_not(fleet, application, name, one.duties, c) for c in owners_of(fleet, name, value)}
         failing |= whys if all(whys.values()) else {}
     if not failing:
+        yield from _beside_a_copy(one, current)
         return
     first, why = next(iter(failing.items()))
     lost = (
@@ -121,6 +122,23 @@ def _dead_address(one: _Name, current: frozenset[str], goal: frozenset[str]) -> 
     yield one.difference(
         "dead-address", f"{name.label} sends clients to {first}, which {why}{more}", remedy, failing
     )
+
+
+def _beside_a_copy(one: _Name, current: frozenset[str]) -> Iterator[Difference]:
+    """The writer has moved without the application, whose writes then fail."""
+    fleet, application = one.fleet, one.application
+    decision = fleet.decisions.get(application.beside) if application.beside is not None else None
+    if decision is None or any(name == application.name for name, _ in fleet.snapshot.busy):
+        return
+    found, region_of = decision.situation, fleet.policy.fleet.region_of
+    if (writer := found.state.writer) is None or found.state.writing(found.now) != (writer,):
+        return
+    if apart := [name for name in one.clusters(current) if region_of[name] != region_of[writer]]:
+        sentence = (
+            f"{one.name.label} sends clients to {some(apart)}, but {application.name} is served only beside the writer of "
+            f"{found.name}, which is at {writer}"
+        )
+        yield one.difference("dead-address", sentence, found.switch_command(writer), apart)
 
 
 def _left_switched(one: _Name, held: RecordSet) -> list[str]:

@@ -136,8 +136,8 @@ class TrackedRun:
     at: float
     holder: str
     dns_written: bool = False
-    role_sent: bool = False
-    """It has journaled the intent to change a role of a database."""
+    role_intents: set[str] = field(default_factory=set)
+    """The journaled intents to change a role of a database."""
     in_flight: set[str] = field(default_factory=set)
     """Intents to change DNS records whose outcome is unknown yet."""
     closed: str = ""
@@ -240,7 +240,7 @@ class Runs:
         elif isinstance(entry, IntentRecorded):
             self.intents[entry.intent.id] = (entry, event.at)
             if isinstance(entry.intent.change, DatabaseChange) and run in self.by_id:
-                self.by_id[run].role_sent = True
+                self.by_id[run].role_intents.add(entry.intent.id)
             if isinstance(entry.intent.change, RecordsChange) and run in self.by_id:
                 self.by_id[run].in_flight.add(entry.intent.id)
         elif isinstance(entry, EffectRecorded) and run in self.by_id:

@@ -137,7 +137,7 @@ class EvidenceIsFresh(EvidenceOracle):
             return
         intent = event.entry.entry.intent
         run = self.runs.by_id.get(intent.run)
-        if run is None or not run.unplanned or run.dns_written:
+        if run is None or not run.unplanned or run.dns_written or run.role_intents - {intent.id}:
             return
         if (
             run.in_flight - {intent.id}
@@ -300,7 +300,7 @@ class NeverRemoveWhatIsBack(MayLookDead):
         run = self.runs.by_id.get(entry.intent.run)
         if run is None or not run.unplanned or run.plan.intermittent:
             return
-        if run.dns_written or run.role_sent or run.in_flight - {entry.intent.id}:
+        if run.dns_written or run.role_intents or run.in_flight - {entry.intent.id}:
             return
         change = entry.intent.change.change
         for item in change.changes:
