@@ -225,7 +225,8 @@ class DatabaseState:
     def is_beyond_fork(self, cluster: ClusterName, now: Now) -> bool:
         """Whether a copy may have more of an old writer's log than its successor had. A new source would erase that, or be in vain.
 
-        Where others have promoted the successor, the fork is unknown.
+        Where others have promoted the successor, the fork is unknown. A copy that gets nothing from a source which follows
+        the writer then counts as beyond it.
         """
         member, forked, safe = self.member(cluster), self.record.forked, self.safe_until(cluster, now)
         if member.diverged or (member.follows and self.seen.writer == self.writer):
@@ -236,7 +237,8 @@ class DatabaseState:
             MemberRole.STOPPED,
         )
         if forked is None or forked.fork is None or (wrote and source != forked.cluster):
-            return wrote
+            stalled = member.grew_mono is not None and now.mono - member.grew_mono > FRESH_S
+            return wrote or (stalled and source is not None and self.member(source).follows)
         return member.furthest > forked.fork and (safe is None or safe <= forked.at)
 
     def unfenced(self, now: Now) -> tuple[ClusterName, ...]:
