@@ -1,5 +1,6 @@
 """Chromium shows a lab's region die and recover, on a wall and on a phone, light and dark. Its pictures go to `build/page/`."""
 
+import re
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -119,5 +120,24 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
         )
         page.goto(f"{url}runbooks/region-lost.md")
         check_every_look(page, "runbook")
+    finally:
+        shop.lab.stop()
+
+
+def test_a_database_loses_its_writer(browser: Browser, tmp_path: Path) -> None:
+    shop = Shop(tmp_path / "lab", database=True, dashboard=True)
+    try:
+        page = browser.new_context(viewport=WALL).new_page()
+        page.goto(shop.lab.start_dashboard())
+        shop.open()
+        north, south = (page.locator(f"#database-orders-{name}-1") for name in ("north", "south"))
+        expect(north).to_contain_text("writer")
+        expect(south).to_contain_text(re.compile(r"copy.*\d\d:\d\d:\d\d", re.S))
+        switch(shop.lab, "region", "north", on=True)
+        expect(
+            page.locator(".command", has_text="failover database promote orders --to south-1")
+        ).to_be_visible()
+        expect(page.locator("main")).to_contain_text("UTC may be lost")
+        check_every_look(page, "database")
     finally:
         shop.lab.stop()
