@@ -51,7 +51,7 @@ def after_answer(
     member = replace(
         member, was_fenced=look.configured is MemberRole.STOPPED or (before.was_fenced and no_role)
     )
-    if look.role in (MemberRole.COPY, MemberRole.STOPPED):
+    if look.role is MemberRole.COPY or (look.role is MemberRole.STOPPED and before.quiet_mono is not None):
         member = replace(member, quiet_mono=asked_mono)
     if look.role is MemberRole.COPY:
         seen = _with(seen, _as_copy(before, member))
@@ -107,6 +107,7 @@ def _sampled(
     if (seen.writer, seen.history) != (writer.cluster, look.history) or went_back:
         members = tuple(replace(one, follows=False, baseline=None) for one in seen.members)
         seen = replace(seen, members=members, writer=writer.cluster, history=look.history, samples=())
+    seen = _with(seen, replace(seen.member(writer.cluster), quiet_mono=None))
     seen = replace(seen, wrote_mono=asked_mono, system=look.system)
     if position is None:
         return seen

@@ -98,7 +98,7 @@ class MemberState:
     grew_mono: float | None = None
     """When it last received something, or was first seen."""
     quiet_mono: float | None = None
-    """When it last answered as a copy, or as stopped."""
+    """When it last answered as a copy, or as a stopped one. None for a writer that has been no copy since."""
     written: int | None = None
     """Its last position as a writer."""
     was_fenced: bool = False
@@ -210,8 +210,12 @@ class DatabaseState:
 
     def safe_until(self, cluster: ClusterName, now: Now) -> datetime | None:
         """The copy has every write that was acknowledged before this time; None if that is unknown."""
-        member = self.member(cluster)
-        return now.wall_of(member.safe.mono) if member.safe is not None else member.look.estimate
+        member, writer = self.member(cluster), self.writer
+        if member.safe is None:
+            return member.look.estimate
+        # An earlier writer that is promoted again has writes of which the samples know nothing.
+        returns = writer is not None and writer != self.seen.writer and self.member(writer).quiet_mono is None
+        return None if returns else now.wall_of(member.safe.mono)
 
     def lag_s(self, cluster: ClusterName, now: Now, *, since_mono: float | None = None) -> float | None:
         """As of the writer's last answer, or of `since_mono` if that is later."""
