@@ -189,11 +189,12 @@ class NoWriteIsLost(DatabaseOracle):
             state.writer == self.database.writer
             and (safe := state.safe_until(cluster, context.now())) is not None
         ):
-            self._check(cluster, self._on_both_clocks(safe), holder)
+            self._check(cluster, self._on_both_clocks(safe, context.now().wall), holder)
 
-    def _on_both_clocks(self, at: datetime) -> tuple[datetime, float]:
+    def _on_both_clocks(self, at: datetime, wall: datetime | None = None) -> tuple[datetime, float]:
+        """`wall`: the present by a controller's clock, which follows a jump only once that is journaled."""
         now = self.world.clock.now()
-        return at, now.mono - (now.wall - at).total_seconds()
+        return at, now.mono - ((wall or now.wall) - at).total_seconds()
 
     def _check(self, cluster: ClusterName, printed: tuple[datetime, float], who: str) -> None:
         """Where the clock has jumped, a write counts only if it came before the time on both clocks."""
