@@ -51,10 +51,8 @@ def after_answer(
     member = replace(
         member, was_fenced=look.configured is MemberRole.STOPPED or (before.was_fenced and no_role)
     )
-    if look.role is MemberRole.COPY or (look.role is MemberRole.STOPPED and before.quiet_mono is not None):
-        member = replace(member, quiet_mono=asked_mono)
     if look.role is MemberRole.COPY:
-        seen = _with(seen, _as_copy(before, member))
+        seen = _with(seen, _as_copy(before, replace(member, quiet_mono=asked_mono)))
     elif look.role is MemberRole.WRITER:
         member = replace(member, follows=False, baseline=None, diverged="", safe=None, written=look.position)
         seen = _with(seen, member)

@@ -98,7 +98,7 @@ class MemberState:
     grew_mono: float | None = None
     """When it last received something, or was first seen."""
     quiet_mono: float | None = None
-    """When it last answered as a copy, or as a stopped one. None for a writer that has been no copy since."""
+    """When it last answered as a copy. None for a writer that has been no copy since."""
     written: int | None = None
     """Its last position as a writer."""
     was_fenced: bool = False

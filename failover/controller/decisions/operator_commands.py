@@ -446,7 +446,7 @@ class Commands:
         note = (
             "DNS has changed already: the run completes what it has begun"
             if run.dns_written
-            else "a database's role has changed already: a move that has demoted its writer is completed"
+            else "a database's member was told to change its role: the move is completed, or ends at its deadline"
             if run.role_written
             else "it stops before it changes DNS"
         )

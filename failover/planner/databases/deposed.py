@@ -122,7 +122,7 @@ def beyond_history(found: Situation, deposed: Deposed) -> str:
         f"after {clock_text(deposed.safe_until, found.now)}" if deposed.safe_until else "of an unknown time"
     )
     if written is not None and deposed.fork is not None and written > deposed.fork:
-        return f"{head} has at least {written - deposed.fork:,} bytes of log beyond the new history, with writes {since}"
+        return f"{head} was seen to write {written - deposed.fork:,} bytes of log beyond the new history, with writes {since}"
     return f"{head} may have writes {since} that the new history lacks"
 
 
