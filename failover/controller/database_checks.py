@@ -126,10 +126,10 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[Said]:
     elif look.role is MemberRole.STOPPED:
         yield "is stopped, so it cannot take the writer: `failover database status` says what it needs", True
     elif member.diverged:
-        yield f"is no copy: {member.diverged}. Correct the policy, or clone it anew from the writer", False
+        yield f"is no copy: {member.diverged}. Correct the policy, or save its data and clone it anew", False
     elif look.role is MemberRole.COPY and seen.writer is not None and not member.follows:
         yield (
-            f"was not seen to follow the writer at {seen.writer}: see to its replication, unless an archive feeds it",
+            f"was not seen to follow the writer at {seen.writer}: unless an archive feeds it, `failover database status` says why",
             True,
         )
 

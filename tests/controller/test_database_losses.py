@@ -387,3 +387,18 @@ def test_a_copy_of_the_old_writer_is_not_safe_with_one_that_others_have_promoted
         assert (fleet.orders.members[WEST].source, "copy-diverged" in fleet.conditions()) == (NORTH, True)
 
     play(story, database_policy(members=3))
+
+
+def test_a_copy_with_writes_that_the_writer_has_lost_is_named_also_once_the_writer_is_gone() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.orders.elect(NORTH, loses=12)
+        await fleet.until(lambda: "copy-diverged" in fleet.conditions(), seconds=30)
+        assert "save its data" in fleet.conditions()["copy-diverged"].sentence
+        fleet.orders.members[NORTH].instances, fleet.faults(NORTH).crashed = 2, True
+        await fleet.clock.sleep(20)
+        assert (set(fleet.conditions()), fleet.pages()) == ({"copy-diverged", "database-unseen"}, set())
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=150)
+        await fleet.type(fleet.conditions()["no-writer"].commands[0])
+        assert fleet.orders.writers() == [SOUTH]
+
+    play(story, database_policy())

@@ -245,6 +245,13 @@ async def test_obstacles(world: World, spec: Fields, words: str) -> None:
     assert words in (await world.driver.look(NORTH)).obstacle
 
 
+async def test_a_hibernated_cluster_elects_nobody_and_says_how_it_wakes(world: World) -> None:
+    world.north.change(spec={"instances": 2}, metadata={"annotations": {"cnpg.io/hibernation": "on"}})
+    world.north.instances["orders-1"] = [NO_ROUTE]
+    look = await world.driver.look(NORTH)
+    assert (look.role, look.instances, "hibernation=off" in look.detail) == (UNKNOWN, 0, True)
+
+
 async def test_a_demotion_and_a_promotion_are_one_patch_each(world: World) -> None:
     world.north.change(spec={"replica": {"promotionToken": "left-over"}})
     world.north.refusals = [failure(409, "Conflict", "the object has been modified")]

@@ -10,7 +10,7 @@ import msgspec
 
 from failover.databases.cloudnative_pg import checks
 from failover.databases.cloudnative_pg.instances import Instance, ask_all, ask_instance
-from failover.databases.cloudnative_pg.settings import ALL_INSTANCES, DECODER, Settings
+from failover.databases.cloudnative_pg.settings import ALL_INSTANCES, DECODER, HIBERNATED, Settings
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import NoSuchPath
 from failover.kube.database_roles import FENCED_BY_US, FENCED_INSTANCES, path_of
@@ -68,6 +68,7 @@ class CloudNativePGDriver:
             instance = await self._primary(cluster, settings, until)
         # Only a writer is about to follow another member.
         others = self._names_of_others(cluster) if configured is MemberRole.WRITER else ()
+        asleep = settings.is_hibernated and instance.role is MemberRole.UNKNOWN
         return Look(
             configured=configured,
             role=instance.role,
@@ -78,10 +79,10 @@ class CloudNativePGDriver:
             streaming=instance.streaming,
             source=self._source(cluster, settings),
             handover=settings.handover,
-            instances=settings.spec.instances,
+            instances=0 if asleep else settings.spec.instances,
             unsteady=self._unsteady(cluster, settings, instance),
             obstacle=next(settings.obstacles(others), ""),
-            detail=instance.detail if instance.role is MemberRole.UNKNOWN else "",
+            detail=HIBERNATED if asleep else instance.detail if instance.role is MemberRole.UNKNOWN else "",
             version=settings.version,
         )
 

@@ -14,6 +14,8 @@ from failover.kube.database_roles import FENCED_BY_US, FENCED_INSTANCES, is_copy
 from failover.model.replication import Handover, MemberRole
 
 ALL_INSTANCES = '["*"]'
+HIBERNATION = "cnpg.io/hibernation"
+HIBERNATED = f"its Cluster is hibernated: the annotation `{HIBERNATION}=off` wakes it, and loses nothing"
 UNRECOVERABLE = "Cluster is unrecoverable and needs manual intervention"
 
 
@@ -80,6 +82,11 @@ class Settings(Shape):
         return isinstance(fenced, list) and "*" in fenced
 
     @property
+    def is_hibernated(self) -> bool:
+        """Its operator removes all its pods, and keeps the volumes."""
+        return self.metadata.annotations.get(HIBERNATION) == "on"
+
+    @property
     def is_being_demoted(self) -> bool:
         return self.status.switch_replica_cluster_status.in_progress
 
@@ -120,6 +127,8 @@ class Settings(Shape):
 
     def obstacles(self, others: Iterable[str]) -> Iterator[str]:
         """`others`: the `own_name` of each member that it may have to follow."""
+        if self.is_hibernated:
+            yield HIBERNATED
         if self.replica.get("enabled") is not None:
             yield "its Cluster has replica.enabled, which allows no demotion with a token: replace that by replica.primary"
         if self.replica.get("minApplyDelay"):

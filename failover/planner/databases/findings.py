@@ -5,10 +5,10 @@ from dataclasses import dataclass
 
 from failover.model.ids import ClusterName
 from failover.model.reasons import Refusal
-from failover.model.replication import MemberRole
+from failover.model.replication import FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
-from failover.planner.databases.deposed import beyond_history
+from failover.planner.databases.deposed import beyond_history, owed_fences
 from failover.planner.databases.promoting import RECEIVES_S, command_for_writer
 from failover.planner.databases.situation import NO_WRITER, Situation, clock_text
 from failover.planner.databases.switching import lossless_target
@@ -36,9 +36,9 @@ def findings_of(
     """`moving`, `fencing`: a run is at work on its writer, or on an owed fence. `why`: automation's reason to promote nothing."""
     rows = [*_two_writers(found, fencing=fencing), *_deposed(found, moving=moving)]
     if not moving and not found.writes(found.state.writer):
-        rows += _no_writer(found, why)
+        rows += [*_no_writer(found, why), *_diverged(found)]
     elif not moving:
-        rows += [*_copies(found), *_obstacles(found), *_name(found, snapshot)]
+        rows += [*_diverged(found), *_copies(found), *_obstacles(found), *_name(found, snapshot)]
     return rows
 
 
@@ -78,11 +78,11 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[Finding]:
     for one in found.state.record.deposed:
         name = one.cluster
         if name in unfenced:
-            then = (
-                "It is fenced as soon as it answers"
-                if found.database.can_fence(name)
-                else "See to it that it stays stopped"
-            )
+            then = "See to it that it stays stopped"
+            if found.database.can_fence(name) and name not in owed_fences(found) and found.writes(name):
+                then = "Its settings should stop its writes, and do not: delete its pods"
+            elif found.database.can_fence(name):
+                then = "It is fenced as soon as it answers"
             summary = f"the old writer of {found.name} at {name} is not fenced"
             sentence = (
                 f"{summary}. {then}; until then its region gets no clients of this database's applications."
@@ -111,10 +111,9 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         and (verdict.confirmed or verdict.data_confirmed)
     )
     stopped = lossless_target(found)
-    if not (lost or stopped) and (found.manual or state.silent_s(now) < PATIENCE_S):
+    if not (lost or stopped) and (found.manual or state.silent_s(now) < FRESH_S):
         return
-    if state.may_be_electing(now):
-        return
+    early = state.may_be_electing(now) or (not (lost or stopped) and state.silent_s(now) < PATIENCE_S)
     cause = "no member answers as one" if writer is None else f"its writer at {writer} "
     if writer is not None:
         cause += (
@@ -122,7 +121,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
             if found.manual
             else f"does not answer as one ({found.silence(writer)})"
         )
-    if not (lost or stopped or _is_seen_without_writer(found)):
+    if early or not (lost or stopped or _is_seen_without_writer(found)):
         summary = f"the writer of {found.name} cannot be seen"
         yield Finding(
             code="database-unseen",
@@ -132,7 +131,10 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         )
         return
     summary, copy = f"database {found.name} has no writer", stopped or found.best_copy()
-    if copy is None:
+    forked = next(iter(_forked_copies(found)), None) if copy is None else None
+    if forked is not None:
+        advice = f"Only {forked} answers, and it has another history: it lacks all that was written since the two parted."
+    elif copy is None:
         advice = "No copy answers that could take over."
     elif stopped:
         advice = f"If {stopped} is made the writer, nothing more is lost."
@@ -140,6 +142,8 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         advice = f"If {copy} is promoted, {found.may_be_lost(copy)}."
     waits = f" Automation waits: {why}." if why else ""
     commands = (command_for_writer(found, copy),) if copy is not None else ()
+    if forked is not None:
+        commands = (f"{found.promote_command(forked)} --override copy-behind",)
     yield Finding(
         code=NO_WRITER,
         summary=summary,
@@ -147,6 +151,16 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         commands=commands,
         pages=True,
     )
+
+
+def _forked_copies(found: Situation) -> list[ClusterName]:
+    """The copies of this database whose history has parted from the writer's."""
+    return [
+        one.cluster
+        for one in found.state.seen.members
+        if one.diverged and one.look.system in ("", found.state.seen.system)
+        if found.answers_as(one.cluster, MemberRole.COPY) and not found.is_lost(one.cluster)
+    ]
 
 
 def _is_seen_without_writer(found: Situation) -> bool:
@@ -163,24 +177,45 @@ def _is_seen_without_writer(found: Situation) -> bool:
     return silent and (found.member(writer).answers(now) or bool(copies))
 
 
+def _others(found: Situation) -> list[ClusterName]:
+    """The members that should be copies."""
+    names = found.database.clusters if not found.manual else ()
+    state = found.state
+    return [
+        one for one in names if one != state.writer and not (state.record.deposal(one) or found.writes(one))
+    ]
+
+
+def _is_astray(found: Situation, name: ClusterName) -> bool:
+    source = found.member(name).look.source
+    return source not in (None, found.state.writer) and found.answers_as(name, MemberRole.COPY)
+
+
+def _why_diverged(found: Situation, name: ClusterName) -> str:
+    beyond = _is_astray(found, name) and found.state.is_beyond_fork(name, found.now)
+    old = "it may have writes of the old writer that this one lacks"
+    return found.member(name).diverged or (old if beyond and found.writes(found.state.writer) else "")
+
+
+def _diverged(found: Situation) -> Iterator[Finding]:
+    for name in (one for one in _others(found) if _why_diverged(found, one)):
+        summary = f"the member of {found.name} at {name} is no copy of its writer"
+        advice = (
+            "It may be the only one with writes that the writer has lost: save its data, then clone it anew from the writer"
+            if found.member(name).look.system in ("", found.state.seen.system)
+            else "Correct the policy, or clone it anew from the writer"
+        )
+        sentence = f"{summary}: {_why_diverged(found, name)}. {advice}."
+        yield Finding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
+
+
 def _copies(found: Situation) -> Iterator[Finding]:
     state = found.state
-    for name in found.database.clusters if not found.manual else ():
-        if name == state.writer or state.record.deposal(name) is not None or found.writes(name):
-            continue
+    for name in (one for one in _others(found) if not _why_diverged(found, one)):
         source, commands = found.member(name).look.source, tuple[str, ...]()
-        astray = source not in (None, state.writer) and found.answers_as(name, MemberRole.COPY)
-        beyond = astray and state.is_beyond_fork(name, found.now)
-        if (
-            diverged := found.member(name).diverged
-            or "it may have writes of the old writer that this one lacks" * beyond
-        ):
-            summary = f"the member of {found.name} at {name} is no copy of its writer"
-            sentence = f"{summary}: {diverged}. Correct the policy, or clone it anew from the writer."
-            yield Finding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
-        elif behind := _behind(found, name):
+        if behind := _behind(found, name):
             summary = f"the copy of {found.name} at {name} is behind"
-            if astray and state.writer is not None:
+            if _is_astray(found, name) and state.writer is not None:
                 behind, commands = (
                     f"{behind}: it is set to follow {source}",
                     (found.switch_command(state.writer),),

@@ -66,7 +66,7 @@ def _not_following(found: Situation, target: ClusterName) -> Refusal | None:
         return found.refuse("no-copy", f"{head} does not answer as a copy: {found.silence(target)}")
     if member.diverged:
         return found.refuse(
-            "copy-diverged", f"{head} is no copy: {member.diverged}. Clone it anew from the writer"
+            "copy-diverged", f"{head} is no copy: {member.diverged}. Save its data, and clone it anew"
         )
     if not member.follows:
         return found.refuse("no-copy", f"{head} was not seen to follow the writer: mend its replication")
