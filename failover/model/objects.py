@@ -268,6 +268,8 @@ class Progress(StrEnum):
     """How far an object is. A Job is ready once it has succeeded."""
 
     READY = "ready"
+    APPLIED = "applied"
+    """It exists, and no rule tells whether it works."""
     PENDING = "pending"
     WAITING = "waiting"
     """It is not ready, for a cause that no deploy waits for, such as a load balancer."""
@@ -283,7 +285,8 @@ class Readiness:
     """An object's progress, and the cause in its controller's words.
 
     `runs_template`: ready pods run its present template. `keeps_old_pods`: none does, and it will start none by itself.
-    `tentative`: its controller may not have reacted to the latest change yet.
+    `tentative`: its controller may not have reacted to the latest change yet. `needs_patience`: its controller is known to take
+    some seconds for its first answer, or to take this failure back.
     """
 
     progress: Progress
@@ -291,11 +294,12 @@ class Readiness:
     runs_template: bool = later(False)
     keeps_old_pods: bool = later(False)
     tentative: bool = later(False)
+    needs_patience: bool = later(False)
 
     @property
     def holds_up(self) -> bool:
         """Whether a deploy may not go on."""
-        return self.progress not in (Progress.READY, Progress.WAITING)
+        return self.progress not in (Progress.READY, Progress.APPLIED, Progress.WAITING)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,12 +7,10 @@ from tests.differential.pair import (
     Item,
     Pair,
     binding,
-    container,
     rule,
     service,
     settings,
     thing,
-    variables,
     workload,
 )
 
@@ -34,7 +32,6 @@ def _frozen(value: str) -> Item:
 
 
 OLD, NEW = settings(a="1"), settings(a="2")
-TWICE = [{"name": "http", "containerPort": 80}, {"name": "metrics", "containerPort": 80}]
 
 PAIRS = [
     Pair("selector", _selected("web"), _selected("front"), refused="--replace Deployment/web"),
@@ -51,13 +48,6 @@ PAIRS = [
         [NEW, service(sessionAffinity="None")],
         meanwhile=[patch("service/web", "operator", {"spec": {"sessionAffinity": "ClientIP"}})],
         refused="belongs to operator",
-    ),
-    Pair("port-twice", [OLD, container()], [NEW, container(ports=TWICE)], refused="80/TCP' stands twice"),
-    Pair(
-        "variable-used-twice",
-        [OLD, container()],
-        [NEW, container(env=[*variables(A="1"), *variables(A="$(A)2")])],
-        refused="'A' stands twice",
     ),
     Pair("selector-replaced", _selected("web"), _selected("front"), replace="Deployment/web", anew=True),
     Pair(

@@ -99,6 +99,7 @@ class ObjectWaits:
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if not found.holds_up:
             usual = "it has succeeded" if ref.is_job else "it is ready"
+            usual = "it is applied" if found.progress is Progress.APPLIED else usual
             return (
                 None
                 if found.tentative and waited < SETTLE_S

@@ -18,6 +18,8 @@ Seen = Mapping[tuple[ClusterName, ObjectRef], Readiness]
 UNREAD = Readiness(progress=Progress.PENDING, detail="it could not be read")
 LOST_S = 3.0
 """How long an object must be failed, paused or gone before the wait ends: a status lags behind the change that mends it."""
+PATIENCE_S = 15.0
+"""Replaces `SETTLE_S` and `LOST_S` for an object that needs patience. A cluster without its controller costs a deploy this long."""
 
 
 @dataclass(slots=True)
@@ -70,6 +72,7 @@ class RolloutWaits:
                 None,
             )
             settle_s = SETTLE_S if any(found.tentative for found in seen.values()) else 0.0
+            settle_s = PATIENCE_S if any(found.needs_patience for found in seen.values()) else settle_s
             over = now - course.well_since >= max(step.soak_s, settle_s)
             return StepDone(step=step.id, note=_note(step, seen)) if over else None
         lost = {place: found for place, found in open_.items() if found.progress is not Progress.PENDING}
@@ -82,7 +85,8 @@ class RolloutWaits:
         }
         if not states <= course.states:
             course.moved_at, course.states = now, course.states | states
-        if course.lost_since is not None and now - course.lost_since >= LOST_S:
+        lost_s = PATIENCE_S if all(found.needs_patience for found in lost.values()) else LOST_S
+        if course.lost_since is not None and now - course.lost_since >= lost_s:
             return _failed(step, _first(lost))
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if min(waited, now - course.moved_at + step.soak_s) <= step.deadline_s:

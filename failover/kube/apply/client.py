@@ -15,6 +15,7 @@ from failover.kube.apply.handover import handover_for, is_applier, unowned_keys
 from failover.kube.apply.immutable import immutable_fields, immutable_sentence
 from failover.kube.apply.prerequisites import after_prerequisites
 from failover.kube.apply.preview import preview_patch
+from failover.kube.apply.repeated_keys import repeats_a_key, stand_in_for, taken_fields
 from failover.kube.apply.writer import (
     APPLY,
     ATTEMPTS_MAX,
@@ -229,8 +230,10 @@ class ObjectClient:
 
     async def _trial(self, path: str, live: Item, sent: Item, *, adopts: bool) -> Trial:
         """The object as it would be after a forced apply, and the fields of other managers that need the force."""
-        path = f"{path}?dryRun=All&fieldManager={MANAGER}"
+        plain, path = path, f"{path}?dryRun=All&fieldManager={MANAGER}"
         trial = await self._dry_run(path, sent, sent, APPLY)
+        if repeats_a_key(trial.refused):
+            return await self._trial_without_apply(plain, live, sent, adopts=adopts)
         migrates = is_of_older_version(trial.refused)
         handover = handover_for(live, sent, adopts=adopts, migrates=migrates) if live else None
         conflicts = trial.conflicts
@@ -248,11 +251,23 @@ class ObjectClient:
             trial, conflicts=foreign, refused=trial.refused and without_values(trial.refused, live)
         )
 
-    async def _dry_run(self, path: str, sent: Item, patch: Item, content_type: str) -> Trial:
+    async def _trial_without_apply(self, path: str, live: Item, sent: Item, *, adopts: bool) -> Trial:
+        """The same for a manifest that repeats the key of a list."""
+        handover = handover_for(live, sent, adopts=adopts) if live else None
+        write = stand_in_for(path, live, sent, handover, dry_run=True)
+        trial = await self._dry_run(write.path, sent, write.body, write.content_type, write.method)
+        conflicts = taken_fields(live, trial.item, handover) if trial.item else ()
+        return replace(
+            trial, conflicts=conflicts, refused=trial.refused and without_values(trial.refused, live)
+        )
+
+    async def _dry_run(
+        self, path: str, sent: Item, patch: Item, content_type: str, method: str = "PATCH"
+    ) -> Trial:
         """Raises NotFound if something that the object needs does not exist, Conflict, and Unavailable."""
         try:
             item = await self._writer.under_new_schema(
-                sent, lambda: self._transport.send("PATCH", path, patch, content_type=content_type)
+                sent, lambda: self._transport.send(method, path, patch, content_type=content_type)
             )
         except FieldsOwned as error:
             return Trial(conflicts=error.conflicts)

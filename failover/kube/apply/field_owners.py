@@ -7,6 +7,7 @@ are owned too.
 import json
 import re
 from collections.abc import Iterable, Mapping
+from functools import reduce
 from typing import Any
 
 FieldSet = Mapping[str, Any]
@@ -16,7 +17,9 @@ FieldPath = tuple[str, ...]
 MANAGER = "failover"
 """Field manager of every apply. It has no epoch in its name: one epoch's manager would conflict with the next one's."""
 OURS = (MANAGER, "Apply")
-_OWN = re.compile(rf"{MANAGER}(-e\d+)?")
+PATCHER = f"{MANAGER}-patch"
+"""Field manager of a write that replaces an apply. Its fields pass to `MANAGER` right afterwards."""
+_OWN = re.compile(rf"{MANAGER}(-e\d+|-patch)?")
 
 
 def is_own(manager: str) -> bool:
@@ -105,7 +108,8 @@ def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[st
     A field that leaves the manifest is removed only if no other manager owns it. Applying a value that another manager has
     set makes both of them its owners, even by force. Unless the apply was `forced`, only our own managers give fields up.
     """
-    entries = list(metadata.get("managedFields") or ())
+    before = list(metadata.get("managedFields") or ())
+    entries = _without_patcher(before)
     ours = next((entry.get("fieldsV1") or {} for entry in entries if manager_of(entry) == OURS), {})
     found = []
     for entry in entries:
@@ -114,7 +118,18 @@ def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[st
             found.append(entry)
         elif left := without(fields, ours):
             found.append({**entry, "fieldsV1": left})
-    return None if found == entries else found
+    return None if found == before else found
+
+
+def _without_patcher(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """The entries, with the fields of `PATCHER` as those of our apply."""
+    patched = [entry for entry in entries if entry.get("manager") == PATCHER]
+    if not patched:
+        return entries
+    own = [*patched, *(entry for entry in entries if manager_of(entry) == OURS)]
+    fields = reduce(union, (entry.get("fieldsV1") or {} for entry in own), dict[str, Any]())
+    joined = {**patched[0], "manager": MANAGER, "operation": "Apply", "fieldsV1": fields}
+    return [joined, *(entry for entry in entries if entry not in own)]
 
 
 def owns_replicas(metadata: Mapping[str, Any]) -> bool:

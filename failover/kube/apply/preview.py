@@ -1,12 +1,14 @@
 """Builds the merge patch that has the effect of a handover and an apply together.
 
 A dry run stores nothing, so the dry run of an apply cannot follow that of a handover. The server tries this patch instead, with its
-defaults, validation and webhooks. It is never sent in earnest.
+defaults, validation and webhooks. It is sent in earnest only for a manifest that no apply takes: see `repeated_keys`.
 """
 
 import json
+from collections import Counter
 from collections.abc import Mapping
 from functools import reduce
+from itertools import islice
 from typing import Any
 
 from failover.kube.apply.field_owners import OURS, FieldSet, element_name, manager_of, union
@@ -62,16 +64,16 @@ def _merged_list(live: list[Any], sent: list[Any], ours: FieldSet, others: Field
             return f"v:{json.dumps(element)}"
         return element_name({key: element.get(key) or ("TCP" if key == "protocol" else "") for key in keys})
 
-    before = {name(element): element for element in live}
-    named = {name(element): element for element in sent}
-    in_turn = (
-        _merged(before.get(key), element, ours.get(key, {}), others.get(key, {}))
-        for key, element in named.items()
+    had, named = Counter(map(name, live)), Counter(map(name, sent))
+    before = {name(one): one for one in live if had[name(one)] == named[name(one)] == 1}
+    in_turn = (  # elements that share a key are one value to the server, so they are replaced
+        _merged(before.get(name(one)), one, ours.get(name(one), {}), others.get(name(one), {}))
+        for one in sent
     )
-    found = []
-    for key, element in before.items():
-        if key in named:
-            found.append(next(in_turn))
+    found: list[Any] = []
+    for element in live:
+        if (key := name(element)) in named:
+            found += islice(in_turn, 1)
         elif key not in ours or (key in others and (not others[key] or "." in others[key])):
             found.append(element)
     return [*found, *in_turn]

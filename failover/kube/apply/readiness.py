@@ -11,8 +11,9 @@ from urllib.parse import quote
 import aiohttp
 
 from failover.kube.apply.at_once import at_once
+from failover.kube.apply.conditions import UNREPORTED, WITHOUT_STATUS
 from failover.kube.apply.discovery import Discovery, Requests, Resource
-from failover.kube.apply.ready_rules import UNREAD, WITHOUT_STATUS, readiness_of
+from failover.kube.apply.ready_rules import UNREAD, readiness_of
 from failover.kube.connection.responses import Forbidden, ListExpired
 from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.objects import ObjectRef, ObjectState, OwnedObject, Progress, Readiness, WantedObject
@@ -29,9 +30,6 @@ GETS_MAX = 32
 """More objects of one kind and namespace are read by a list."""
 GONE = Readiness(progress=Progress.UNKNOWN, detail="it was deleted before its end was seen")
 DELETED = Readiness(progress=Progress.UNKNOWN, detail="it was deleted")
-UNREPORTED = Readiness(
-    progress=Progress.WAITING, detail="its controller has reported nothing yet", tentative=True
-)
 
 
 async def read_readiness(

@@ -1,22 +1,38 @@
-"""Defines ready for every kind. The rules follow `kubectl rollout status` and kstatus; docs/federation.md has them as a table."""
+"""Defines ready for built-in kinds. The rules follow `kubectl rollout status` and kstatus; docs/federation.md has them as a table."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
-from failover.kube.apply.field_owners import MANAGER
+from failover.kube.apply.conditions import (
+    APPLIED,
+    DETAIL_MAX,
+    READY,
+    SERVING,
+    UNSEEN,
+    Item,
+    conditions_of,
+    count_of,
+    failed,
+    holds,
+    pauses_itself,
+    pending,
+    spec_of,
+    status_of,
+    waiting,
+    words_of,
+)
+from failover.kube.apply.custom_rules import custom_readiness
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.text import counted, one_line, some
 
-Item = Mapping[str, Any]
-
-DETAIL_MAX = 200
-READY = Readiness(progress=Progress.READY)
-SERVING = Readiness(progress=Progress.READY, runs_template=True)
-WITHOUT_STATUS = Readiness(progress=Progress.READY)
-"""A custom resource without a status. Readers recognise it by identity, and ask whether its kind has one."""
 UNREAD = Readiness(progress=Progress.UNKNOWN, detail="its status was not read")
-UNSEEN = Readiness(progress=Progress.PENDING, detail="its controller has not seen the latest change")
+_UNJUDGED = frozenset(
+    {
+        "CertificateSigningRequest", "CronJob", "HorizontalPodAutoscaler", "Ingress", "PersistentVolume",
+        "PodDisruptionBudget", "ResourceClaim", "ServiceCIDR", "VolumeAttachment",
+    }
+)  # fmt: skip
+"""Built-in kinds that need a controller's work, and have no rule. The others work once they exist."""
 
 
 def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
@@ -33,62 +49,24 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
             return UNREAD
         if rule := _RULES.get((ref.group, ref.kind)):
             return rule(item)
-        return _custom(item) if ref.is_custom else READY
+        if ref.is_custom:
+            return custom_readiness(ref, item)
+        return APPLIED if ref.kind in _UNJUDGED else READY
     except (KeyError, TypeError, ValueError, AttributeError):
         return Readiness(progress=Progress.UNKNOWN, detail="its status has an unexpected form")
-
-
-def _spec(item: Item) -> Item:
-    return item.get("spec") or {}
-
-
-def _status(item: Item) -> Item:
-    return item.get("status") or {}
-
-
-def _count(item: Item, name: str) -> int:
-    return int(_status(item).get(name) or 0)
-
-
-def _conditions(item: Item) -> dict[str, Item]:
-    """The conditions by type. Of several with one type, the last counts."""
-    return {
-        str(one.get("type")): one for one in _status(item).get("conditions") or () if isinstance(one, dict)
-    }
-
-
-def _holds(condition: Item | None) -> bool:
-    return condition is not None and str(condition.get("status")).lower() == "true"
-
-
-def _words(condition: Item) -> str:
-    words = ": ".join(str(condition[key]) for key in ("reason", "message") if condition.get(key))
-    return one_line(words or f"{condition.get('type')} is {condition.get('status')}", DETAIL_MAX)
-
-
-def _pending(detail: str) -> Readiness:
-    return Readiness(progress=Progress.PENDING, detail=detail)
-
-
-def _waiting(detail: str) -> Readiness:
-    return Readiness(progress=Progress.WAITING, detail=detail)
-
-
-def _failed(detail: str) -> Readiness:
-    return Readiness(progress=Progress.FAILED, detail=detail)
 
 
 # -- kinds that run pods -----------------------------------------------------------------------------------------------
 
 
 def _is_unseen(item: Item) -> bool:
-    return _count(item, "observedGeneration") < int(item["metadata"].get("generation") or 1)
+    return count_of(item, "observedGeneration") < int(item["metadata"].get("generation") or 1)
 
 
 def _lacking(item: Item, *, wanted: int, new: int, up: int, pods: int) -> str:
     """Says what a rollout still waits for; "" if nothing. `new`: pods of the present template; `up`: available ones."""
-    refused = _conditions(item).get("ReplicaFailure")
-    cause = f" ({_words(refused)})" if refused is not None and _holds(refused) else ""
+    refused = conditions_of(item).get("ReplicaFailure")
+    cause = f" ({words_of(refused)})" if refused is not None and holds(refused) else ""
     if new < wanted:
         return f"{new} of {counted(wanted, 'pod')} updated{cause}"
     if pods > new:
@@ -99,50 +77,43 @@ def _lacking(item: Item, *, wanted: int, new: int, up: int, pods: int) -> str:
 def _deployment(item: Item) -> Readiness:
     if _is_unseen(item):
         return UNSEEN
-    wanted, new = int(_spec(item).get("replicas", 1)), _count(item, "updatedReplicas")
-    pods = _count(item, "replicas")
-    why = _lacking(item, wanted=wanted, new=new, up=_count(item, "availableReplicas"), pods=pods)
+    wanted, new = int(spec_of(item).get("replicas", 1)), count_of(item, "updatedReplicas")
+    pods = count_of(item, "replicas")
+    why = _lacking(item, wanted=wanted, new=new, up=count_of(item, "availableReplicas"), pods=pods)
     if not why:
         return SERVING if wanted else READY
-    if _spec(item).get("paused") and (pods > new or not pods):
-        if _pauses_itself(item):
+    if spec_of(item).get("paused") and (pods > new or not pods):
+        if pauses_itself(item):
             return Readiness(
                 progress=Progress.WAITING, detail=f"its manifest pauses it: {why}", keeps_old_pods=True
             )
         return Readiness(progress=Progress.PAUSED, detail=f"{why}; `kubectl rollout resume` continues it")
-    progressing = _conditions(item).get("Progressing") or {}
+    progressing = conditions_of(item).get("Progressing") or {}
     if progressing.get("reason") == "ProgressDeadlineExceeded":
-        return _failed(f"it exceeded its progress deadline: {why}")
-    return _pending(why)
-
-
-def _pauses_itself(item: Item) -> bool:
-    return any(
-        entry.get("manager") == MANAGER and "f:paused" in (entry.get("fieldsV1") or {}).get("f:spec", ())
-        for entry in item["metadata"].get("managedFields") or ()
-    )
+        return failed(f"it exceeded its progress deadline: {why}")
+    return pending(why)
 
 
 def _replica_set(item: Item) -> Readiness:
     """Its status does not tell which template its pods run."""
     if _is_unseen(item):
         return UNSEEN
-    wanted, up = int(_spec(item).get("replicas", 1)), _count(item, "availableReplicas")
-    why = _lacking(item, wanted=wanted, new=wanted, up=up, pods=_count(item, "replicas"))
-    return _pending(why) if why else READY
+    wanted, up = int(spec_of(item).get("replicas", 1)), count_of(item, "availableReplicas")
+    why = _lacking(item, wanted=wanted, new=wanted, up=up, pods=count_of(item, "replicas"))
+    return pending(why) if why else READY
 
 
 def _stateful_set(item: Item) -> Readiness:
     if _is_unseen(item):
         return UNSEEN
-    wanted, strategy = int(_spec(item).get("replicas", 1)), _spec(item).get("updateStrategy") or {}
+    wanted, strategy = int(spec_of(item).get("replicas", 1)), spec_of(item).get("updateStrategy") or {}
     partition = int((strategy.get("rollingUpdate") or {}).get("partition") or 0)
     on_delete = strategy.get("type") == "OnDelete"
     return _with_old_pods(
         wanted=wanted,
         due=0 if on_delete else max(0, wanted - partition),
-        new=_count(item, "updatedReplicas"),
-        up=_count(item, "readyReplicas"),
+        new=count_of(item, "updatedReplicas"),
+        up=count_of(item, "readyReplicas"),
         because="OnDelete" if on_delete else f"partition {partition}",
     )
 
@@ -150,15 +121,15 @@ def _stateful_set(item: Item) -> Readiness:
 def _daemon_set(item: Item) -> Readiness:
     if _is_unseen(item):
         return UNSEEN
-    wanted = _count(item, "desiredNumberScheduled")
+    wanted = count_of(item, "desiredNumberScheduled")
     if not wanted:
         return Readiness(progress=Progress.READY, detail="it selects no node")
-    on_delete = (_spec(item).get("updateStrategy") or {}).get("type") == "OnDelete"
+    on_delete = (spec_of(item).get("updateStrategy") or {}).get("type") == "OnDelete"
     return _with_old_pods(
         wanted=wanted,
         due=0 if on_delete else wanted,
-        new=_count(item, "updatedNumberScheduled"),
-        up=_count(item, "numberAvailable"),
+        new=count_of(item, "updatedNumberScheduled"),
+        up=count_of(item, "numberAvailable"),
         because="OnDelete",
     )
 
@@ -166,9 +137,9 @@ def _daemon_set(item: Item) -> Readiness:
 def _with_old_pods(*, wanted: int, due: int, new: int, up: int, because: str) -> Readiness:
     """Judges a kind whose update strategy may keep old pods. `due`: pods that the strategy replaces."""
     if new < due:
-        return _pending(f"{new} of {counted(due, 'pod')} updated, {up} of {wanted} available")
+        return pending(f"{new} of {counted(due, 'pod')} updated, {up} of {wanted} available")
     if up < wanted:
-        return _pending(f"{up} of {counted(wanted, 'pod')} available")
+        return pending(f"{up} of {counted(wanted, 'pod')} available")
     if new >= wanted:
         return SERVING if wanted else READY
     return Readiness(
@@ -180,23 +151,23 @@ def _with_old_pods(*, wanted: int, due: int, new: int, up: int, because: str) ->
 
 
 def _job(item: Item) -> Readiness:
-    true = {name: one for name, one in _conditions(item).items() if _holds(one)}
-    if failed := true.get("Failed") or true.get("FailureTarget"):
-        return _failed(_words(failed))
+    true = {name: one for name, one in conditions_of(item).items() if holds(one)}
+    if failure := true.get("Failed") or true.get("FailureTarget"):
+        return failed(words_of(failure))
     if "Complete" in true:
         return READY
-    if _spec(item).get("suspend"):
+    if spec_of(item).get("suspend"):
         return Readiness(progress=Progress.READY, detail="it is suspended")
-    return _pending("it has not ended")
+    return pending("it has not ended")
 
 
 def _pod(item: Item) -> Readiness:
-    phase = _status(item).get("phase")
+    phase = status_of(item).get("phase")
     if phase == "Failed":
-        return _failed(one_line(_status(item).get("message") or "its containers have failed", DETAIL_MAX))
+        return failed(one_line(status_of(item).get("message") or "its containers have failed", DETAIL_MAX))
     if phase == "Succeeded":
         return READY
-    return SERVING if _holds(_conditions(item).get("Ready")) else _pending("its containers are not ready")
+    return SERVING if holds(conditions_of(item).get("Ready")) else pending("its containers are not ready")
 
 
 # -- other kinds -------------------------------------------------------------------------------------------------------
@@ -204,55 +175,37 @@ def _pod(item: Item) -> Readiness:
 
 def _claim(item: Item) -> Readiness:
     """An unbound claim holds up no deploy: the pods that mount it do."""
-    phase = _status(item).get("phase")
+    phase = status_of(item).get("phase")
     if phase == "Lost":
-        return _failed("its volume is lost")
-    return READY if phase == "Bound" else _waiting("it has no volume yet; some come with the first pod")
+        return failed("its volume is lost")
+    return READY if phase == "Bound" else waiting("it has no volume yet; some come with the first pod")
 
 
 def _service(item: Item) -> Readiness:
-    if _spec(item).get("type") != "LoadBalancer" or (_status(item).get("loadBalancer") or {}).get("ingress"):
+    if spec_of(item).get("type") != "LoadBalancer" or (status_of(item).get("loadBalancer") or {}).get(
+        "ingress"
+    ):
         return READY
-    return _waiting("its load balancer has no address yet")
+    return waiting("its load balancer has no address yet")
 
 
 def _quota(item: Item) -> Readiness:
     """The API server enforces the limits of the status, not those of the spec."""
-    if (_status(item).get("hard") or {}) == (_spec(item).get("hard") or {}):
+    if (status_of(item).get("hard") or {}) == (spec_of(item).get("hard") or {}):
         return READY
-    return replace(_waiting("its limits are not enforced yet"), tentative=True)
+    return replace(waiting("its limits are not enforced yet"), tentative=True)
 
 
 def _definition(item: Item) -> Readiness:
-    conditions = _conditions(item)
-    if (names := conditions.get("NamesAccepted")) is not None and not _holds(names):
-        return _failed(_words(names))
-    return READY if _holds(conditions.get("Established")) else _pending("it is not established")
+    conditions = conditions_of(item)
+    if (names := conditions.get("NamesAccepted")) is not None and not holds(names):
+        return failed(words_of(names))
+    return READY if holds(conditions.get("Established")) else pending("it is not established")
 
 
 def _api_service(item: Item) -> Readiness:
-    available = _conditions(item).get("Available")
-    return READY if _holds(available) else _waiting(_words(available or {"message": "it is not available"}))
-
-
-def _custom(item: Item) -> Readiness:
-    """The conventions of kstatus. A controller that names no generation may be reporting on an earlier one."""
-    if not _status(item):
-        return WITHOUT_STATUS
-    conditions = _conditions(item)
-    ready = conditions.get("Ready")
-    named = (one.get("observedGeneration") for one in (_status(item), ready or {}))
-    seen = [int(str(one)) for one in named if str(one).lstrip("-").isdigit()]
-    if seen and min(seen) < int(item["metadata"].get("generation") or 0):
-        said = f" ({_words(ready)})" if ready is not None and not _holds(ready) else ""
-        return _pending(f"{UNSEEN.detail}{said}")
-    if _holds(conditions.get("Stalled")):
-        found = _failed(_words(conditions["Stalled"]))
-    elif _holds(conditions.get("Reconciling")):
-        found = _pending(_words(conditions["Reconciling"]))
-    else:
-        found = READY if ready is None or _holds(ready) else _pending(_words(ready))
-    return found if seen and ready is not None else replace(found, tentative=True)
+    available = conditions_of(item).get("Available")
+    return READY if holds(available) else waiting(words_of(available or {"message": "it is not available"}))
 
 
 _RULES: dict[tuple[str, str], Callable[[Item], Readiness]] = {

@@ -6,10 +6,11 @@ from typing import Any, TypeVar
 
 from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.discovery import Discovery, Requests
-from failover.kube.apply.field_owners import MANAGER, after_adoption, is_own
+from failover.kube.apply.field_owners import MANAGER, PATCHER, after_adoption, entries_of, is_own
 from failover.kube.apply.handover import handover_for
 from failover.kube.apply.hidden_values import hide_values
 from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
+from failover.kube.apply.repeated_keys import repeats_a_key, stand_in_for, taken_fields
 from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned
 from failover.kube.database_roles import with_live_role
@@ -76,7 +77,7 @@ class ObjectWriter:
         except TargetError as error:
             error.args = (without_values(str(error), sent),)
             raise
-        if change.uid:
+        if change.uid or any(entry.get("manager") == PATCHER for entry in entries_of(item)):
             item = await self._adopt_fields(permit, change, path, item)
         if ref.kind == "CustomResourceDefinition":
             await self._wait_until_served(sent)
@@ -103,14 +104,16 @@ class ObjectWriter:
     async def _create(self, permit: Permit, path: str, sent: Item, change: ObjectChange) -> Item:
         """Raises Conflict if the object exists, unless it is the account that Kubernetes puts into every namespace."""
         try:
-            return await self._apply(permit, path, fitted(sent, {}, change.held_minimum), force=change.force)
+            return await self._write(
+                permit, path, {}, fitted(sent, {}, change.held_minimum), force=change.force
+            )
         except Conflict:
             if not change.object.is_default_account:
                 raise
             live = await self._read(change, path)
             if not is_unclaimed_account(live):
                 raise
-        return await self._apply(permit, path, _at_version_of(live, sent), force=False)
+        return await self._write(permit, path, live, _at_version_of(live, sent), force=False)
 
     async def _change(self, permit: Permit, path: str, sent: Item, change: ObjectChange) -> Item:
         """Hand fields over and apply. Retries if only the workload's own controller has written meanwhile; raises Conflict otherwise."""
@@ -140,12 +143,12 @@ class ObjectWriter:
         """Apply over the live object. Migrates its owners to the manifest's `apiVersion` only if the server needs that."""
         sent = fitted(sent, live, change.held_minimum)
         try:
-            return await self._apply(permit, path, _at_version_of(live, sent), force=change.force)
+            return await self._write(permit, path, live, _at_version_of(live, sent), force=change.force)
         except Rejected as error:
             if not is_of_older_version(str(error)):
                 raise
         live = await self._hand_over(permit, path, live, sent, change, migrates=True)
-        return await self._apply(permit, path, _at_version_of(live, sent), force=change.force)
+        return await self._write(permit, path, live, _at_version_of(live, sent), force=change.force)
 
     async def _read(self, change: ObjectChange, path: str) -> Item:
         try:
@@ -179,6 +182,23 @@ class ObjectWriter:
         if APPLICATION_LABEL in (live["metadata"].get("labels") or {}):  # the fence judges it
             metadata["annotations"] = {EPOCH_ANNOTATION: str(int(permit.epoch))}
         return await self._patch_metadata(permit, path, metadata)
+
+    async def _write(self, permit: Permit, path: str, live: Item, sent: Item, *, force: bool) -> Item:
+        """Apply, or make the one write with the same effect if the manifest repeats the key of a list."""
+        try:
+            return await self._apply(permit, path, sent, force=force)
+        except Rejected as error:
+            if not repeats_a_key(str(error)):
+                raise
+        if live and not force:
+            trial = stand_in_for(path, live, sent, None, dry_run=True)
+            tried = await self._send(
+                permit, trial.method, trial.path, trial.body, content_type=trial.content_type
+            )
+            if foreign := taken_fields(live, tried, None):
+                raise FieldsOwned(foreign, target=self._target)
+        write = stand_in_for(path, live, sent, None, dry_run=False)
+        return await self._send(permit, write.method, write.path, write.body, content_type=write.content_type)
 
     async def _apply(self, permit: Permit, path: str, sent: Item, *, force: bool) -> Item:
         """Our own managers give way without a person's word. The version in `sent` keeps others from slipping in between."""

@@ -22,6 +22,12 @@ _KEYED = {
     "hostAliases": ("ip",),
 }
 """Lists whose entries server-side apply tells apart, and by which fields."""
+_UNIQUE = {
+    (True, "ports"): "give one of them another `port`, and keep its `targetPort`",
+    (False, "volumes"): "give one of them another name",
+    (False, "volumeMounts"): "mount one of them at another path, or join both in a projected volume",
+}
+"""Lists in which no key may repeat, by whether they are a Service's, and the remedy. `kube/apply` writes other repeats as they are."""
 _NO_BUNDLE = "Cg=="
 """A line break: Kubebuilder's placeholder for a bundle that is injected later."""
 _WITH_PODS = ("apps", "batch", "")
@@ -48,7 +54,7 @@ def appliable(ref: ObjectRef, data: dict[str, Any]) -> dict[str, Any]:
 
 
 def repeated_entries(ref: ObjectRef, written: Written) -> Iterator[Problem]:
-    """Warns of each repeated entry of a list that is left out, and refuses those that cannot be."""
+    """Warns of each repeated entry of a list that is left out, and refuses those that every API server refuses."""
     if ref.group in _WITH_PODS and ref.kind != "Endpoints":
         yield from _repeated(written, ("spec",), written.get("spec"))
 
@@ -71,17 +77,13 @@ def _repeated_in(written: Written, path: Path_, items: list[Any]) -> Iterator[Pr
     for number, name in enumerate(names):
         if not name or last[name] == number:
             continue
-        twice = f"{shown(name)} stands twice, and server-side apply takes it once"
+        twice = f"{shown(name)} stands twice"
         if number not in kept:
             yield written.problem(
                 (*path, number), f"{twice}: this one is left out, and the last counts", warning=True
             )
-        elif field == "env":
-            yield written.problem(
-                (*path, number), f"{twice}: its first value is used, so give that another name"
-            )
-        else:
-            yield written.problem((*path, number), f"{twice}: join the two entries")
+        elif remedy := _UNIQUE.get((written.get("kind") == "Service", field)):
+            yield written.problem((*path, number), f"{twice}, which Kubernetes refuses: {remedy}")
 
 
 def _name_of(item: Any, field: str) -> str:

@@ -28,8 +28,14 @@ _WARNED = {
     ("", "ReplicationController"): "runs all of its replicas in every cluster: a Deployment has them divided",
 }
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
-_ANY_NAME = re.compile(r"(?!\.\.?$)[^/%\s]{1,253}")
-"""RBAC and custom resources have names that others may not have, such as `system:reader`."""
+_ANY_NAME = re.compile(r"(?!\.\.?$)[^/%\x00-\x1f\x7f]{1,253}")
+_FREELY_NAMED = frozenset(
+    {
+        "APIService", "CSIDriver", "CertificateSigningRequest", "ClusterRole", "ClusterRoleBinding",
+        "ClusterTrustBundle", "IPAddress", "PodDisruptionBudget", "Role", "RoleBinding",
+    }
+)  # fmt: skip
+"""These kinds and custom resources have names that others may not have, such as `system:reader`. The server judges them."""
 _TEXTS: tuple[tuple[str, Path_], ...] = (
     ("", ("metadata", "labels")),
     ("", ("metadata", "annotations")),
@@ -181,7 +187,7 @@ def _name(written: Written, kind: str, metadata: dict[str, Any]) -> Iterator[Pro
         yield written.problem(("metadata", "name"), "is true or false to Kubernetes: put it in quotes")
     elif isinstance(name, int | float):
         yield written.problem(("metadata", "name"), "is a number: put it in quotes")
-    elif not _is(name, _NAME if kind in KINDS and not KINDS[kind].group.startswith("rbac") else _ANY_NAME):
+    elif not _is(name, _NAME if kind in KINDS and kind not in _FREELY_NAMED else _ANY_NAME):
         sentence = f"{shown(name)} is no name: lower-case letters, digits, - and . (at most 253)"
         yield written.problem(("metadata", "name"), sentence)
 

@@ -1,4 +1,4 @@
-"""Server-side apply takes each entry of a keyed list once. `validate` names the place of one that is repeated."""
+"""A list may repeat a key where Kubernetes allows it. `validate` names the place of the other repeats."""
 
 from pathlib import Path
 
@@ -34,24 +34,31 @@ def test_a_variable_that_is_set_twice_is_warned_of_and_the_last_counts(tmp_path:
 
 
 @pytest.mark.parametrize(
-    ("entries", "sentence"),
+    ("entries", "kept"),
     [
+        (("env", "{name: A, value: a}", "{name: A, value: $(A)b}"), '"value":"a"},{"name":"A"'),
         (
-            ("env", "{name: A, value: a}", "{name: A, value: $(A)b}"),
-            "its first value is used, so give that another name",
-        ),
-        (
-            ("ports", "{name: a, containerPort: 80}", "{name: b, containerPort: 80, protocol: TCP}"),
-            "join the two entries",
+            ("ports", "{name: a, containerPort: 80}", "{name: b, containerPort: 80}"),
+            '"a"},{"containerPort":80,"name":"b"',
         ),
     ],
 )
-def test_an_entry_that_cannot_be_left_out_is_refused(
-    entries: tuple[str, ...], sentence: str, tmp_path: Path
-) -> None:
-    (problem,) = told(web_at(tmp_path, all=POD % entries))
+def test_an_entry_that_cannot_be_left_out_stays(entries: tuple[str, ...], kept: str, tmp_path: Path) -> None:
+    assert told(web_at(tmp_path, all=POD % entries)) == []
+    assert kept in objects(tmp_path)["Deployment/shop/front"].body
+
+
+def test_a_repeat_that_every_server_refuses_is_named_with_its_place(tmp_path: Path) -> None:
+    (problem,) = told(
+        web_at(tmp_path, all=POD % ("volumeMounts", "{name: a, mountPath: /a}", "{name: b, mountPath: /a}"))
+    )
     assert problem.startswith("web/all.yaml:13:15: ")
-    assert problem.endswith(sentence)
+    assert "which Kubernetes refuses: mount one of them at another path" in problem
+
+
+def test_a_text_that_only_looks_like_a_template_can_be_escaped(tmp_path: Path) -> None:
+    assert told(web_at(tmp_path, all=POD % ("args", "a", r'"\x7b{ .Values.a }}"'))) == []
+    assert "{{ .Values.a }}" in objects(tmp_path)["Deployment/shop/front"].body
 
 
 def test_one_port_may_have_two_protocols(tmp_path: Path) -> None:

@@ -1,0 +1,82 @@
+"""Reads an object's status and conditions, for the rules of readiness."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from failover.kube.apply.field_owners import MANAGER
+from failover.model.objects import Progress, Readiness
+from failover.model.text import one_line
+
+Item = Mapping[str, Any]
+
+DETAIL_MAX = 200
+READY = Readiness(progress=Progress.READY)
+SERVING = Readiness(progress=Progress.READY, runs_template=True)
+APPLIED = Readiness(progress=Progress.APPLIED)
+WITHOUT_STATUS = Readiness(progress=Progress.APPLIED)
+"""A custom resource without a status. Readers recognise it by identity, and ask whether its kind has one."""
+UNSEEN = Readiness(progress=Progress.PENDING, detail="its controller has not seen the latest change")
+UNREPORTED = Readiness(
+    progress=Progress.WAITING, detail="its controller has reported nothing yet", tentative=True
+)
+
+
+def spec_of(item: Item) -> Item:
+    return item.get("spec") or {}
+
+
+def status_of(item: Item) -> Item:
+    return item.get("status") or {}
+
+
+def count_of(item: Item, name: str) -> int:
+    return int(status_of(item).get(name) or 0)
+
+
+def conditions_of(item: Item) -> dict[str, Item]:
+    """The conditions by type. Of several with one type, the last counts."""
+    return conditions_in(status_of(item))
+
+
+def conditions_in(part: Item) -> dict[str, Item]:
+    """The conditions of one part of a status, such as a listener."""
+    return {str(one.get("type")): one for one in part.get("conditions") or () if isinstance(one, dict)}
+
+
+def is_behind(item: Item, observed: object) -> bool:
+    """Whether `observed`, a number or its text, names an earlier generation than the object's."""
+    return str(observed).lstrip("-").isdigit() and int(str(observed)) < int(
+        item["metadata"].get("generation") or 0
+    )
+
+
+def denies(condition: Item | None) -> bool:
+    return condition is not None and str(condition.get("status")).lower() == "false"
+
+
+def holds(condition: Item | None) -> bool:
+    return condition is not None and str(condition.get("status")).lower() == "true"
+
+
+def words_of(condition: Item) -> str:
+    words = ": ".join(str(condition[key]) for key in ("reason", "message") if condition.get(key))
+    return one_line(words or f"{condition.get('type')} is {condition.get('status')}", DETAIL_MAX)
+
+
+def pending(detail: str) -> Readiness:
+    return Readiness(progress=Progress.PENDING, detail=detail)
+
+
+def waiting(detail: str) -> Readiness:
+    return Readiness(progress=Progress.WAITING, detail=detail)
+
+
+def failed(detail: str) -> Readiness:
+    return Readiness(progress=Progress.FAILED, detail=detail)
+
+
+def pauses_itself(item: Item) -> bool:
+    return any(
+        entry.get("manager") == MANAGER and "f:paused" in (entry.get("fieldsV1") or {}).get("f:spec", ())
+        for entry in item["metadata"].get("managedFields") or ()
+    )

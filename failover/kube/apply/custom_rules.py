@@ -1,0 +1,181 @@
+"""Defines ready for custom kinds. A kind without a rule of its own is judged by the conventions of kstatus, or is only applied."""
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+
+from failover.kube.apply.conditions import (
+    APPLIED,
+    DETAIL_MAX,
+    READY,
+    SERVING,
+    UNREPORTED,
+    UNSEEN,
+    WITHOUT_STATUS,
+    Item,
+    conditions_of,
+    count_of,
+    denies,
+    failed,
+    holds,
+    is_behind,
+    pauses_itself,
+    pending,
+    spec_of,
+    status_of,
+    waiting,
+    words_of,
+)
+from failover.kube.apply.gateway_rules import gateway_rule
+from failover.model.objects import ObjectRef, Progress, Readiness
+from failover.model.text import counted, one_line
+
+_NO_TIME = re.compile(r"(0+[a-z]*)+")
+
+
+def custom_readiness(ref: ObjectRef, item: Item) -> Readiness:
+    """Raises KeyError, TypeError, ValueError or AttributeError for a status of an unexpected form."""
+    if rule := _RULES.get((ref.group, ref.kind)) or gateway_rule(ref, item):
+        return rule(item)
+    return _knative(item) if ref.group.endswith(".knative.dev") else _by_convention(item)
+
+
+def _by_convention(item: Item) -> Readiness:
+    """The conventions of kstatus. A controller that names no generation may be reporting on an earlier one."""
+    if not status_of(item):
+        return WITHOUT_STATUS
+    conditions = conditions_of(item)
+    ready = conditions.get("Ready")
+    named = (one.get("observedGeneration") for one in (status_of(item), ready or {}))
+    seen = [one for one in named if str(one).lstrip("-").isdigit()]
+    if any(is_behind(item, one) for one in seen):
+        said = f" ({words_of(ready)})" if ready is not None and not holds(ready) else ""
+        return pending(f"{UNSEEN.detail}{said}")
+    if holds(conditions.get("Stalled")):
+        found = failed(words_of(conditions["Stalled"]))
+    elif holds(conditions.get("Reconciling")):
+        found = pending(words_of(conditions["Reconciling"]))
+    elif ready is None:
+        found = APPLIED
+    else:
+        found = READY if holds(ready) else pending(words_of(ready))
+    return found if seen and ready is not None else replace(found, tentative=True)
+
+
+# -- Argo Rollouts: `GetRolloutPhase` in utils/rollout/rolloututil.go --------------------------------------------------
+
+
+def _rollout(item: Item) -> Readiness:
+    status, wanted = status_of(item), int(spec_of(item).get("replicas", 1))
+    notes = item["metadata"].get("annotations") or {}
+    referred = (
+        notes.get("rollout.argoproj.io/workload-generation") if spec_of(item).get("workloadRef") else None
+    )
+    if not status.get("observedGeneration") or is_behind(item, status["observedGeneration"]):
+        return UNSEEN
+    if referred and status.get("workloadObservedGeneration", referred) != referred:
+        return UNSEEN
+    if not wanted:
+        return READY
+    phase, message = status.get("phase"), one_line(status.get("message") or "", DETAIL_MAX)
+    if phase == "Degraded" or status.get("abort"):
+        return failed(message if phase == "Degraded" and message else "its update was aborted")
+    if status.get("controllerPause") and not status.get("pauseConditions"):
+        return pending("it is being promoted")
+    if phase == "Healthy":
+        return SERVING
+    new, up = count_of(item, "updatedReplicas"), count_of(item, "availableReplicas")
+    pods = f"{new} of {counted(wanted, 'pod')} updated, {up} available"
+    if phase != "Paused" and not status.get("pauseConditions"):
+        return pending(f"{message}: {pods}" if message else pods)
+    if status.get("pauseConditions"):
+        if up < wanted:
+            return pending(f"it is paused {_pause_of(item)}: {pods}")
+        detail = f"it is paused {_pause_of(item)} ({pods}); failover never promotes it"
+        return replace(waiting(detail), runs_template=new > 0, keeps_old_pods=not new)
+    if min(new, up) >= wanted and status.get("stableRS") == status.get("currentPodHash"):
+        return SERVING
+    if new >= count_of(item, "replicas") > up:
+        return pending(pods)
+    if pauses_itself(item):
+        return replace(waiting(f"its manifest pauses it: {pods}"), keeps_old_pods=not new)
+    return Readiness(progress=Progress.PAUSED, detail=f"{pods}; `kubectl argo rollouts promote` continues it")
+
+
+def _pause_of(item: Item) -> str:
+    """`at step 2 of 4`, counted from 1."""
+    reason = status_of(item)["pauseConditions"][0].get("reason")
+    steps = ((spec_of(item).get("strategy") or {}).get("canary") or {}).get("steps") or ()
+    index = count_of(item, "currentStepIndex")
+    where = f"at step {index + 1} of {len(steps)}" if index < len(steps) else "before its promotion"
+    return where if reason in ("CanaryPauseStep", "BlueGreenPause") else f"{where} by {reason}"
+
+
+# -- cert-manager, External Secrets, Knative ---------------------------------------------------------------------------
+
+
+def _reported(item: Item) -> Readiness:
+    """Judges a kind whose controller always writes `Ready`."""
+    return (
+        _by_convention(item) if "Ready" in conditions_of(item) else replace(UNREPORTED, needs_patience=True)
+    )
+
+
+def _certificate(item: Item) -> Readiness:
+    """`Ready` is false during the first issuance. A failed one sets `Issuing` false, and is retried after an hour."""
+    conditions = conditions_of(item)
+    issuing = conditions.get("Issuing") or {}
+    has_failed = denies(issuing) and issuing.get("reason") != "Issued"
+    if (
+        has_failed
+        and not holds(conditions.get("Ready"))
+        and not is_behind(item, issuing.get("observedGeneration"))
+    ):
+        return failed(words_of(issuing))
+    return _reported(item)
+
+
+def _certificate_request(item: Item) -> Readiness:
+    ready = conditions_of(item).get("Ready") or {}
+    return failed(words_of(ready)) if ready.get("reason") in ("Failed", "Denied") else _reported(item)
+
+
+def _fails_if_unready(item: Item) -> Readiness:
+    """Judges a kind whose false `Ready` is an error. Its controller retries, so an object that came a moment later mends it."""
+    ready = conditions_of(item).get("Ready") or {}
+    if denies(ready) and not is_behind(item, status_of(item).get("observedGeneration")):
+        return replace(failed(words_of(ready)), needs_patience=True)
+    return _reported(item)
+
+
+def _external_secret(item: Item) -> Readiness:
+    """`syncedResourceVersion` is `GENERATION-HASH`. A Secret that is never refreshed keeps its first one."""
+    found, spec = _fails_if_unready(item), spec_of(item)
+    synced = str(status_of(item).get("syncedResourceVersion") or "").partition("-")[0]
+    if found.progress is not Progress.READY or not synced:
+        return found
+    policy = spec.get("refreshPolicy")
+    once = policy == "CreatedOnce" or (
+        policy != "OnChange" and _NO_TIME.fullmatch(str(spec.get("refreshInterval")))
+    )
+    return UNSEEN if is_behind(item, synced) and not once else READY
+
+
+def _knative(item: Item) -> Readiness:
+    """`Ready` is unknown while Knative works, and false once that has failed."""
+    return _fails_if_unready(item) if "Ready" in conditions_of(item) else _by_convention(item)
+
+
+_RULES: dict[tuple[str, str], Callable[[Item], Readiness]] = {
+    ("argoproj.io", "Rollout"): _rollout,
+    ("cert-manager.io", "Certificate"): _certificate,
+    ("cert-manager.io", "CertificateRequest"): _certificate_request,
+    ("cert-manager.io", "Issuer"): _reported,
+    ("cert-manager.io", "ClusterIssuer"): _reported,
+    ("external-secrets.io", "ExternalSecret"): _external_secret,
+    ("external-secrets.io", "ClusterExternalSecret"): _fails_if_unready,
+    ("external-secrets.io", "PushSecret"): _fails_if_unready,
+    ("external-secrets.io", "SecretStore"): _fails_if_unready,
+    ("external-secrets.io", "ClusterSecretStore"): _fails_if_unready,
+    ("serving.knative.dev", "Service"): _fails_if_unready,
+}

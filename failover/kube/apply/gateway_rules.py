@@ -1,0 +1,151 @@
+"""Defines ready for the Gateway API, by the conditions and reasons in `apis/v1` of its version 1.5."""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from typing import Any
+
+from failover.kube.apply.conditions import (
+    APPLIED,
+    READY,
+    UNREPORTED,
+    UNSEEN,
+    Item,
+    conditions_in,
+    denies,
+    failed,
+    holds,
+    is_behind,
+    pending,
+    spec_of,
+    status_of,
+    waiting,
+    words_of,
+)
+from failover.model.objects import ObjectRef, Progress, Readiness
+from failover.model.text import one_line
+
+GROUP = "gateway.networking.k8s.io"
+_GROUPS = (GROUP, "gateway.networking.x-k8s.io")
+_UNANSWERED = replace(UNREPORTED, needs_patience=True)
+_GOOD = ("Accepted", "ResolvedRefs", "Programmed")
+_BAD = ("Conflicted", "PartiallyInvalid")
+_UNDER_WAY = ("Pending", "Waiting", "NotReconciled", "NoResources")
+_LATE = (
+    "BackendNotFound",
+    "RefNotPermitted",
+    "TargetNotFound",
+    "InvalidCACertificateRef",
+    "NoValidCACertificate",
+)
+"""Reasons that pass once the controller sees another object of the same deploy."""
+_WORST_FIRST = (Progress.FAILED, Progress.PENDING, Progress.WAITING, Progress.READY)
+
+
+def gateway_rule(ref: ObjectRef, item: Item) -> Callable[[Item], Readiness] | None:
+    """The rule for this object; None if it has none here. Policies of any group report by their ancestors."""
+    if ref.group not in _GROUPS:
+        return _policy if status_of(item).get("ancestors") else None
+    if ref.kind.endswith("Route"):
+        return _route
+    if ref.kind.endswith("Policy"):
+        return _policy
+    if ref.kind in ("Gateway", "ListenerSet", "XListenerSet"):
+        return _gateway
+    return _accepted if ref.kind in ("GatewayClass", "XMesh") else None
+
+
+def _accepted(item: Item) -> Readiness:
+    return _judged(item, status_of(item), "", needs=("Accepted",))
+
+
+def _gateway(item: Item) -> Readiness:
+    """A listener that lacks its certificate makes itself and its Gateway invalid, until an issuer has made the Secret."""
+    named = {one.get("name") for one in spec_of(item).get("listeners") or ()}
+    listeners = [one for one in status_of(item).get("listeners") or () if one.get("name") in named]
+    for one in listeners:
+        refs = conditions_in(one).get("ResolvedRefs") or {}
+        if denies(refs) and refs.get("reason") == "InvalidCertificateRef":
+            return pending(f"listener {one_line(one['name'])}: {words_of(refs)}")
+    own = _judged(item, status_of(item), "", needs=("Accepted", "Programmed"))
+    parts = [_judged(item, one, f"listener {one['name']}", needs=()) for one in listeners]
+    if own.progress is Progress.WAITING:  # listeners are not programmed before their Gateway is
+        parts = [one for one in parts if one.progress is Progress.FAILED]
+    return _worst([*parts, own])
+
+
+def _route(item: Item) -> Readiness:
+    """Every parent that the route names must accept it. Reports on former parents do not count."""
+    reports, parents = status_of(item).get("parents") or (), spec_of(item).get("parentRefs") or ()
+    if not parents:
+        return _worst(_of_reports(item, reports, "parentRef")) if reports else APPLIED
+    found: list[Readiness] = []
+    for parent in parents:
+        key = _key(item, parent)
+        near = [one for one in reports if _key(item, one["parentRef"])[:4] == key[:4]]
+        exact = [one for one in near if _key(item, one["parentRef"]) == key]
+        whole = [one for one in near if not any(_key(item, one["parentRef"])[4:])]
+        silent = replace(_UNANSWERED, detail=f"{one_line(_name(parent))} has reported nothing yet")
+        found += list(_of_reports(item, exact or whole, "parentRef")) or [silent]
+    return _worst(found)
+
+
+def _policy(item: Item) -> Readiness:
+    reports = status_of(item).get("ancestors") or ()
+    current = [one for one in reports if not _is_stale(item, conditions_in(one).values())]
+    return _worst(_of_reports(item, current or reports, "ancestorRef")) if reports else _UNANSWERED
+
+
+def _of_reports(item: Item, reports: Iterable[Item], field: str) -> Iterator[Readiness]:
+    return (_judged(item, one, _name(one[field]), needs=("Accepted",)) for one in reports)
+
+
+def _key(item: Item, parent: Item) -> tuple[Any, ...]:
+    """A reference with its defaults: four parts name the object, and two the listener."""
+    namespace = parent.get("namespace") or item["metadata"].get("namespace")
+    named = (parent.get("group", GROUP), parent.get("kind") or "Gateway", namespace, parent.get("name"))
+    return (*named, parent.get("sectionName"), parent.get("port"))
+
+
+def _name(parent: Item) -> str:
+    return f"{parent.get('kind') or 'Gateway'} {parent.get('name')}"
+
+
+def _is_stale(item: Item, conditions: Iterable[Item]) -> bool:
+    """Whether all of these conditions are about an earlier generation."""
+    behind = [is_behind(item, one.get("observedGeneration")) for one in conditions]
+    return bool(behind) and all(behind)
+
+
+def _judged(item: Item, part: Item, source: str, *, needs: tuple[str, ...]) -> Readiness:
+    """Judges one list of conditions. `needs`: those that must be true; the others count where they are reported."""
+    known = {name: one for name, one in conditions_in(part).items() if name in (*_GOOD, *_BAD)}
+    current = {name: one for name, one in known.items() if not _is_stale(item, [one])}
+    if needs and all(map(_is_default, known.values())):
+        return _UNANSWERED
+    found = [_of_condition(one) for name, one in current.items() if holds(one) == (name in _BAD)]
+    for name in needs:
+        if name not in current:
+            found.append(UNSEEN if name in known else replace(_UNANSWERED, detail=f"it is not {name} yet"))
+    if not found:
+        return replace(READY, tentative=any("observedGeneration" not in one for one in current.values()))
+    worst = _worst(found)
+    return replace(worst, detail=f"{one_line(source)}: {worst.detail}") if source else worst
+
+
+def _is_default(condition: Item) -> bool:
+    """Whether the definition has written it, and no controller."""
+    return condition.get("status") == "Unknown" and "observedGeneration" not in condition
+
+
+def _of_condition(condition: Item) -> Readiness:
+    """Judges a condition that is not as it should be. An address is awaited as little as a load balancer's."""
+    reason, words = condition.get("reason"), words_of(condition)
+    if reason == "AddressNotAssigned":
+        return replace(waiting(words), tentative=True)
+    if reason in _UNDER_WAY or not (holds(condition) or denies(condition)):
+        return pending(words)
+    return replace(failed(words), needs_patience=reason in _LATE)
+
+
+def _worst(found: Iterable[Readiness]) -> Readiness:
+    return min(found, key=lambda one: (_WORST_FIRST.index(one.progress), not one.tentative))

@@ -1,0 +1,78 @@
+"""Replaces the apply of a manifest that repeats the key of a list, such as one container port under two names.
+
+An API server stores such a list, and refuses it only in a server-side apply. So one create or one merge patch writes the whole
+change, with the marks that the fence judges, and pods roll once. Its fields then pass to the manager of our applies.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from failover.kube.apply.field_owners import (
+    PATCHER,
+    FieldPath,
+    FieldSet,
+    entries_of,
+    is_own,
+    name_of,
+    without,
+)
+from failover.kube.apply.handover import Handover
+from failover.kube.apply.preview import preview_patch
+from failover.kube.fence import EPOCH_ANNOTATION
+from failover.model.objects import FieldConflict
+
+Item = Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Write:
+    """One request to an API server."""
+
+    method: str
+    path: str
+    body: dict[str, Any]
+    content_type: str
+
+
+def repeats_a_key(refusal: str) -> bool:
+    """Whether the server has refused an apply for a repeated key. Only the server knows the keys of every list."""
+    return "duplicate entries for key" in refusal
+
+
+def stand_in_for(path: str, live: Item, sent: Item, handover: Handover | None, *, dry_run: bool) -> Write:
+    """The write with the effect of a forced apply. Like that, it fails with a conflict unless the object still is `live`."""
+    query = f"?{'dryRun=All&' * dry_run}fieldManager={PATCHER}&fieldValidation=Strict"
+    if not live:
+        metadata = {key: value for key, value in sent["metadata"].items() if key != "resourceVersion"}
+        body, collection = {**sent, "metadata": metadata}, path.rpartition("/")[0]
+        return Write(method="POST", path=collection + query, body=body, content_type="application/json")
+    patch = preview_patch(live, sent, handover or Handover(entries=entries_of(live)))
+    patch["metadata"]["annotations"][EPOCH_ANNOTATION] = sent["metadata"]["annotations"].get(EPOCH_ANNOTATION)
+    return Write(method="PATCH", path=path + query, body=patch, content_type="application/merge-patch+json")
+
+
+def taken_fields(live: Item, tried: Item, handover: Handover | None) -> tuple[FieldConflict, ...]:
+    """The conflicts that an apply would have had: fields that other managers lose in the dry run of the write."""
+    left = {_owner(entry): entry["fieldsV1"] for entry in entries_of(tried)}
+    taken = (
+        FieldConflict(manager=entry["manager"], field=name_of(path))
+        for entry in (handover.entries if handover else entries_of(live))
+        if not is_own(entry["manager"])
+        for path in _leaves(without(entry["fieldsV1"], left.get(_owner(entry), {})), ())
+    )
+    return tuple(dict.fromkeys((*taken, *(handover.conflicts if handover else ()))))
+
+
+def _owner(entry: Item) -> tuple[Any, ...]:
+    return tuple(entry.get(key) for key in ("manager", "operation", "apiVersion", "subresource"))
+
+
+def _leaves(fields: FieldSet, path: FieldPath) -> Iterator[FieldPath]:
+    for key, below in fields.items():
+        if not key.startswith(("f:", "k:")):
+            yield path
+        elif below:
+            yield from _leaves(below, (*path, key))
+        else:
+            yield (*path, key)
