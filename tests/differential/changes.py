@@ -40,6 +40,12 @@ def patch(what: str, manager: str, change: Item, how: str = "merge") -> list[str
 
 
 WORKLOADS = [
+    Pair(
+        "port-twice",
+        [container()],
+        [container(ports=[{"name": name, "containerPort": 80} for name in ("http", "metrics")])],
+    ),
+    Pair("variable-used-twice", [container()], [container(env=[*variables(A="1"), *variables(A="$(A)2")])]),
     one("image", container(), container(image="app:2")),
     one("replicas", workload(replicas=1), workload(replicas=3)),
     one("to-recreate", workload(), workload(strategy={"type": "Recreate"})),

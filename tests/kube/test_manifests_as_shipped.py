@@ -128,3 +128,11 @@ def test_empty_fields_and_repeated_variables_can_be_applied_again_and_again(
     for _ in range(2):
         run("apply", "--server-side", "-f", "-", text=bodies)
     assert run("get", "deployment/front", "-n", "loose", "-o", "jsonpath={..env[*].value}") == "live"
+
+
+def test_names_that_kubectl_takes_are_read(run: Kubectl, tmp_path: Path) -> None:
+    text = thing("ClusterRole", "Read Only", "rbac.authorization.k8s.io/v1") + thing(
+        "PodDisruptionBudget", "Web_Budget", "policy/v1", spec={"maxUnavailable": 1}
+    )
+    run("apply", "--dry-run=server", "-f", "-", text=text)
+    assert len(objects(web_at(tmp_path, "  namespace: default\n", all=text))) == 2

@@ -1,16 +1,20 @@
 """On a real API server: a manifest that repeats the key of a list is created, changed and compared like any other."""
 
+import asyncio
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from failover.kube.connection.responses import FieldsOwned
-from failover.model.errors import Conflict
-from tests.kube.object_places import change_of
+from failover.model.errors import Conflict, FencedOff
+from tests.kube.object_places import change_of, the_real_one_of_objects
 from tests.kube.places import permit
 from tests.kube.real_objects import Item, RealObjects
 from tests.kube.test_handover import patch, row_of
+from tests.kube.test_objects_contract import config_map
+from tests.servers.kubernetes.controlplane import ControlPlane
 
 
 def ports(*names: str) -> list[Item]:
@@ -127,3 +131,46 @@ async def test_the_server_still_refuses_what_it_refuses_kubectl(real: RealObject
     twice[1]["protocol"] = "UDP"
     await real.apply(service)
     assert [one["protocol"] for one in real.live(service)["spec"]["ports"]] == ["TCP", "UDP"]
+
+
+async def test_other_kinds_with_pods_take_both_names(real: RealObjects) -> None:
+    def versions(*port_names: str) -> list[Item]:
+        container = {"ports": ports(*port_names)}
+        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        claims = [{"metadata": {"name": "data"}, "spec": claim}]
+        job = {"template": {"spec": {**pod_of(web(real, *port_names)), "restartPolicy": "Never"}}}
+        return [
+            real.workload("StatefulSet", container, volumeClaimTemplates=claims),
+            real.workload("DaemonSet", container),
+            real.thing("batch/v1", "CronJob", spec={"schedule": "0 0 1 1 *", "jobTemplate": {"spec": job}}),
+            real.thing("batch/v1", "Job", port_names[1], spec=job),
+        ]
+
+    for second in ("metrics", "stats"):
+        for item in versions("http", second):
+            await real.apply(item, digest=second)
+            assert f'"name": "{second}", "protocol": "TCP"' in json.dumps(real.live(item)["spec"])
+            assert (await real.compare(item, digest=second))[0].differs == ()
+
+
+async def test_the_generated_rights_suffice_and_the_fence_judges_the_write(
+    real: RealObjects, contract_plane: ControlPlane, tmp_path: Path
+) -> None:
+    def item(second: str) -> Item:
+        return {**web(real, "http", second), "metadata": {"name": "objects", "namespace": "shop"}}
+
+    async for place in the_real_one_of_objects(contract_plane, tmp_path):
+        await place.apply(item("metrics"), epoch=8)
+        await place.raise_fence(9)
+        async with asyncio.timeout(20):
+            while True:  # the API server reads the fence with a delay
+                try:
+                    await place.apply(config_map(a="1"), epoch=8)
+                except FencedOff:
+                    break
+                await asyncio.sleep(0.2)
+        with pytest.raises(FencedOff):
+            await place.apply(item("stats"), epoch=8)
+        assert (await place.compare(item("metrics")))[0].differs == ()
+        await place.apply(item("admin"), epoch=9)
+        assert (await place.compare(item("admin")))[0].differs == ()

@@ -31,7 +31,7 @@ _NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
 _ANY_NAME = re.compile(r"(?!\.\.?$)[^/%\x00-\x1f\x7f]{1,253}")
 _FREELY_NAMED = frozenset(
     {
-        "APIService", "CSIDriver", "CertificateSigningRequest", "ClusterRole", "ClusterRoleBinding",
+        "APIService", "CertificateSigningRequest", "ClusterRole", "ClusterRoleBinding",
         "ClusterTrustBundle", "IPAddress", "PodDisruptionBudget", "Role", "RoleBinding",
     }
 )  # fmt: skip
