@@ -102,7 +102,7 @@ async def test_fields_of_an_interrupted_write_still_go_when_they_leave_the_manif
 ) -> None:
     item = web(real, "http", "metrics")
     await real.apply(item)
-    patch(real, item, "failover-patch", {"spec": {"minReadySeconds": 5}})
+    patch(real, item, "failover", {"spec": {"minReadySeconds": 5}})
     await real.apply(web(real, "http"), digest="d2")
     assert "minReadySeconds" not in real.live(item)["spec"]
     assert owners(real, item) == {("failover", "Apply")}
@@ -160,7 +160,6 @@ async def test_the_generated_rights_suffice_and_the_fence_judges_the_write(
         return {**web(real, "http", second), "metadata": {"name": "objects", "namespace": "shop"}}
 
     async for place in the_real_one_of_objects(contract_plane, tmp_path):
-        await place.apply(item("metrics"), epoch=8)
         await place.raise_fence(9)
         async with asyncio.timeout(20):
             while True:  # the API server reads the fence with a delay
@@ -169,6 +168,9 @@ async def test_the_generated_rights_suffice_and_the_fence_judges_the_write(
                 except FencedOff:
                     break
                 await asyncio.sleep(0.2)
+        with pytest.raises(FencedOff):
+            await place.apply(item("metrics"), epoch=8)
+        await place.apply(item("metrics"), epoch=9)
         with pytest.raises(FencedOff):
             await place.apply(item("stats"), epoch=8)
         assert (await place.compare(item("metrics")))[0].differs == ()

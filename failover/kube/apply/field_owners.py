@@ -10,6 +10,8 @@ from collections.abc import Iterable, Mapping
 from functools import reduce
 from typing import Any
 
+from failover.kube.fence import EPOCH_ANNOTATION
+
 FieldSet = Mapping[str, Any]
 FieldPath = tuple[str, ...]
 """The way to one node of a set: `("f:spec", "f:replicas")`."""
@@ -17,14 +19,20 @@ FieldPath = tuple[str, ...]
 MANAGER = "failover"
 """Field manager of every apply. It has no epoch in its name: one epoch's manager would conflict with the next one's."""
 OURS = (MANAGER, "Apply")
-PATCHER = f"{MANAGER}-patch"
-"""Field manager of a write that replaces an apply. Its fields pass to `MANAGER` right afterwards."""
-_OWN = re.compile(rf"{MANAGER}(-e\d+|-patch)?")
+_OWN = re.compile(rf"{MANAGER}(-e\d+)?")
 
 
 def is_own(manager: str) -> bool:
     """Whether failover writes under this name: it applies objects as `failover`, and scales as `failover-eEPOCH`."""
     return _OWN.fullmatch(manager) is not None
+
+
+def is_our_patch(entry: Mapping[str, Any]) -> bool:
+    """Whether an entry of `managedFields` is that of a write in place of an apply. A handover's own patch sets only the epoch."""
+    epoch = ("f:metadata", "f:annotations", f"f:{EPOCH_ANNOTATION}")
+    return manager_of(entry) == (MANAGER, "Update") and bool(
+        without_paths(entry.get("fieldsV1") or {}, [epoch])
+    )
 
 
 def entries_of(item: Mapping[str, Any]) -> list[dict[str, Any]]:
@@ -109,7 +117,7 @@ def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[st
     set makes both of them its owners, even by force. Unless the apply was `forced`, only our own managers give fields up.
     """
     before = list(metadata.get("managedFields") or ())
-    entries = _without_patcher(before)
+    entries = _with_patch_joined(before)
     ours = next((entry.get("fieldsV1") or {} for entry in entries if manager_of(entry) == OURS), {})
     found = []
     for entry in entries:
@@ -121,9 +129,9 @@ def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[st
     return None if found == before else found
 
 
-def _without_patcher(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """The entries, with the fields of `PATCHER` as those of our apply."""
-    patched = [entry for entry in entries if entry.get("manager") == PATCHER]
+def _with_patch_joined(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """The entries, with the fields of our patch as those of our apply."""
+    patched = [entry for entry in entries if is_our_patch(entry)]
     if not patched:
         return entries
     own = [*patched, *(entry for entry in entries if manager_of(entry) == OURS)]

@@ -12,12 +12,12 @@ from failover.kube.apply.alternatives import excluded_fields, renumbered_ports
 from failover.kube.apply.field_owners import (
     MANAGER,
     OURS,
-    PATCHER,
     FieldPath,
     FieldSet,
     entries_of,
     field_set,
     has,
+    is_our_patch,
     is_own,
     manager_of,
     name_of,
@@ -83,7 +83,7 @@ def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False
         entries = [{**entry, "apiVersion": sent["apiVersion"]} for entry in entries]
     if sent["kind"] == "Namespace":
         return _of_namespace(live, sent)
-    previous = [entry for entry in entries if (adopts and is_applier(entry)) or entry["manager"] == PATCHER]
+    previous = [entry for entry in entries if (adopts and is_applier(entry)) or is_our_patch(entry)]
     foreign = [entry["fieldsV1"] for entry in entries if manager_of(entry) != OURS]
     excluded = excluded_fields(live, sent)
     excluded += [path for path in renumbered_ports(live, sent) if any(has(one, path) for one in foreign)]

@@ -1,7 +1,7 @@
 """Replaces the apply of a manifest that repeats the key of a list, such as one container port under two names.
 
 An API server stores such a list, and refuses it only in a server-side apply. So one create or one merge patch writes the whole
-change, with the marks that the fence judges, and pods roll once. Its fields then pass to the manager of our applies.
+change, and pods roll once. It names the manager of our applies, because the fence judges no other. Its fields then pass to our apply.
 """
 
 from collections.abc import Iterator, Mapping
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.kube.apply.field_owners import (
-    PATCHER,
+    MANAGER,
     FieldPath,
     FieldSet,
     entries_of,
@@ -42,7 +42,7 @@ def repeats_a_key(refusal: str) -> bool:
 
 def stand_in_for(path: str, live: Item, sent: Item, handover: Handover | None, *, dry_run: bool) -> Write:
     """The write with the effect of a forced apply. Like that, it fails with a conflict unless the object still is `live`."""
-    query = f"?{'dryRun=All&' * dry_run}fieldManager={PATCHER}&fieldValidation=Strict"
+    query = f"?{'dryRun=All&' * dry_run}fieldManager={MANAGER}&fieldValidation=Strict"
     if not live:
         metadata = {key: value for key, value in sent["metadata"].items() if key != "resourceVersion"}
         body, collection = {**sent, "metadata": metadata}, path.rpartition("/")[0]

@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.discovery import Discovery, Requests
-from failover.kube.apply.field_owners import MANAGER, PATCHER, after_adoption, entries_of, is_own
+from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, is_our_patch, is_own
 from failover.kube.apply.handover import handover_for
 from failover.kube.apply.hidden_values import hide_values
 from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
@@ -77,7 +77,7 @@ class ObjectWriter:
         except TargetError as error:
             error.args = (without_values(str(error), sent),)
             raise
-        if change.uid or any(entry.get("manager") == PATCHER for entry in entries_of(item)):
+        if change.uid or any(map(is_our_patch, entries_of(item))):
             item = await self._adopt_fields(permit, change, path, item)
         if ref.kind == "CustomResourceDefinition":
             await self._wait_until_served(sent)
