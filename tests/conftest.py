@@ -25,6 +25,7 @@ from .servers.kubernetes.controlplane import ControlPlane, running
 from .servers.pairs import MixedPair
 from .servers.tiers import (
     ALERTMANAGER,
+    ARGO_ROLLOUTS,
     AXE,
     BIND,
     CHROMIUM,
@@ -71,6 +72,7 @@ TIER_OF_FIXTURE = {
     "axe_tier": AXE,
     "image_tier": IMAGE,
     "cloudnative_pg_tier": CLOUDNATIVE_PG,
+    "argo_rollouts_tier": ARGO_ROLLOUTS,
 }
 SERVER_PARAMETERS = frozenset(
     ("bind", "knot", "bind_knot", "powerdns", "powerdns_lmdb", "ministack", "real", "older")
@@ -191,6 +193,12 @@ def image_tier() -> None:
 @pytest.fixture(scope="session")
 def cloudnative_pg_tier() -> None:
     for tier in (KUBERNETES, KUBECTL, BIND, CLOUDNATIVE_PG):
+        require_tier(tier)
+
+
+@pytest.fixture(scope="session")
+def argo_rollouts_tier() -> None:
+    for tier in (KUBERNETES, ARGO_ROLLOUTS):
         require_tier(tier)
 
 

@@ -40,6 +40,7 @@ LONG = (
     "planner/placement/test_repack.py::test_what_comes_before_the_number_placed",
     "remote/test_pushing.py::test_a_rollback_keeps_users",
     "remote/test_zone_commands.py::test_a_viewer_discovers_a_name",
+    "servers/argo_rollouts/",
     "simulation/test_databases.py::test_a_crash_at_any_point",
     "simulation/test_oracles_bite.py",
     "simulation/test_seeds.py::test_a_world_that_lasts_longer",

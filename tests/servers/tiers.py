@@ -12,6 +12,7 @@ from failover.lab.etcd import find_etcd
 
 from . import conda, observers, patroni
 from .alertmanager import find_alertmanager
+from .argo_rollouts import build as argo_rollouts
 from .bind import find_named
 from .browser import axe_script, find_chromium
 from .cloudnative_pg import build as cloudnative_pg
@@ -189,6 +190,15 @@ def cloudnative_pg_problem() -> str | None:
     return None
 
 
+def argo_rollouts_problem() -> str | None:
+    """What keeps the Argo Rollouts controller from running."""
+    if argo_rollouts.is_built():
+        return None
+    return (
+        "Argo Rollouts is not built: `make test-long` builds it once into a cache, after `make kube-servers`."
+    )
+
+
 def _listed(names: tuple[str, ...]) -> str:
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} and {names[-1]}"
 
@@ -224,7 +234,10 @@ CLOUDNATIVE_PG = Tier(
     title=f"CloudNativePG {cloudnative_pg.VERSION} with PostgreSQL",
     problem=cloudnative_pg_problem,
 )
-LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG,)
+ARGO_ROLLOUTS = Tier(
+    name="argo-rollouts", title=f"Argo Rollouts {argo_rollouts.VERSION}", problem=argo_rollouts_problem
+)
+LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG, ARGO_ROLLOUTS)
 """Only `make test-long` needs and builds these."""
 DEBIAN_TIERS: tuple[Tier, ...] = (
     IMAGE,

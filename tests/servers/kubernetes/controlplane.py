@@ -48,6 +48,8 @@ CONTROLLERS = (
     "node-lifecycle-controller",
 )
 AUTOSCALER = "horizontal-pod-autoscaler-controller"
+CRONJOBS = "cronjob-controller"
+"""For `controllers`. Without it a CronJob starts no Job."""
 
 
 class ControlPlane:
@@ -102,7 +104,7 @@ class ControlPlane:
                 )
             self.programs |= OLDER_SERVERS.found()
         self._core = (self._etcd(), self._apiserver())
-        self._members = (self._controller_manager(), self._scheduler(), self._kwok())
+        self._members: tuple[Process, ...] = (self._controller_manager(), self._scheduler(), self._kwok())
 
     @property
     def server(self) -> str:
@@ -122,6 +124,15 @@ class ControlPlane:
     def adopt(self, process: Process) -> None:
         """Make a started process part of this region (its client endpoint, its vantage): it shares its fate."""
         self._adopted.append(process)
+
+    def adopt_member(self, process: Process) -> None:
+        """Like `adopt`, for a controller that cannot start before the API server is ready."""
+        if process not in self._members:
+            self._members += (process,)
+
+    def release_member(self, process: Process) -> None:
+        """Undo `adopt_member`."""
+        self._members = tuple(member for member in self._members if member is not process)
 
     def start(self) -> None:
         """Start everything and wait until pods can be scheduled. Raises ServerFailed."""

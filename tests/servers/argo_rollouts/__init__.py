@@ -1,0 +1,1 @@
+"""The real Argo Rollouts controller, beside a real control plane."""
