@@ -11,6 +11,7 @@ from failover.controller.decisions.automation import AutomationLoop
 from failover.controller.decisions.deposed_writers import DeposedWriters
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.remote_commands import RemoteCommands, require_leader
+from failover.controller.decisions.second_schedules import SecondSchedules
 from failover.controller.decisions.verbs import read_message
 from failover.controller.election import Election
 from failover.controller.fence_sweep import FenceSweep
@@ -99,6 +100,7 @@ class Controller:
         self._blindness, self._objects = BlindnessWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = Comparison(context), Unserved(), Outlook(context)
         self._deposed = DeposedWriters(context, self.runner.poke)
+        self._schedules = SecondSchedules(context, self.runner.poke)
 
     # -- for the HTTP API ----------------------------------------------------------------------------------------------
 
@@ -220,6 +222,7 @@ class Controller:
         self.vantage.stop()
         await self.context.databases.stop()
         await self._deposed.stop()
+        await self._schedules.stop()
         await self.decider.stop()
         await self.runner.stop()
         await self._resolvers.stop()
@@ -307,6 +310,7 @@ class Controller:
         for run in context.open_runs():
             await resume_or_abort(context, run, may_resume=partial(self._due, f"resume/{run.id}", 1.0, now))
         self._deposed.consider()
+        self._schedules.consider()
         self.decider.consider()
         self.runner.poke()
 

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from failover.model.delivery import REPLICAS_IGNORED, Delivery, Evidence, Tool
-from failover.model.inventory import WorkloadState
+from failover.kube.scaled_objects import GROUP, KIND
+from failover.model.inventory import SCALED_OBJECT, limit_fields, WorkloadState
 
 SOURCES = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),
@@ -43,12 +44,13 @@ def put_back(state: WorkloadState) -> Iterator[str]:
     ref, scaler = state.ref, state.autoscaler
     # A chart with an autoscaler usually leaves the replicas out.
     if state.delivery is not None and (scaler is None or state.delivery.evidence is Evidence.NAMED):
-        number = Number(group="apps", kind=ref.object_kind, name=ref.name, fields=("replicas",))
+        number = Number(group=ref.api.group, kind=ref.object_kind, name=ref.name, fields=(ref.api.field,))
         yield _sentence(state.delivery, f"the replicas of {ref}", number)
     if scaler is not None and scaler.delivery is not None:
-        fields = ("minReplicas", "maxReplicas")
-        number = Number(group="autoscaling", kind="HorizontalPodAutoscaler", name=scaler.name, fields=fields)
-        yield _sentence(scaler.delivery, f"minReplicas of the autoscaler {scaler.name} of {ref}", number)
+        fields, name = limit_fields(scaler.name), scaler.name.removeprefix(SCALED_OBJECT)
+        group, kind = ("autoscaling", "HorizontalPodAutoscaler") if name == scaler.name else (GROUP, KIND)
+        number = Number(group=group, kind=kind, name=name, fields=fields)
+        yield _sentence(scaler.delivery, f"{fields[0]} of the autoscaler {name} of {ref}", number)
 
 
 def _sentence(delivery: Delivery, what: str, number: Number) -> str:

@@ -14,17 +14,18 @@ from failover.model.objects import Manifest, Manifests
 def with_requests(found: Mapping[ApplicationName, Manifests]) -> dict[ApplicationName, Manifests]:
     """The same manifests with the requests of their workloads."""
     return {
-        name: replace(manifests, objects=tuple(map(_with_requests, manifests.objects)))
+        name: replace(manifests, objects=tuple(_with_requests(one, manifests) for one in manifests.objects))
         for name, manifests in found.items()
     }
 
 
-def _with_requests(manifest: Manifest) -> Manifest:
+def _with_requests(manifest: Manifest, among: Manifests) -> Manifest:
     """A template that no cluster would take keeps the usual: the servers' dry run names its mistake before a deploy."""
     if manifest.ref.workload is None:
         return manifest
+    holders = (one for one in among.objects if one.ref == manifest.traits.template)
     try:
-        requests = template_requests(json.loads(manifest.body)["spec"]["template"]["spec"])
+        requests = template_requests(json.loads(next(holders, manifest).body)["spec"]["template"]["spec"])
     except (KeyError, TypeError, ValueError, msgspec.MsgspecError):
         return manifest
     return replace(manifest, requests=requests)

@@ -17,18 +17,22 @@ from failover.kube.apply.removal import ObjectRemover
 from failover.kube.claims import Claims
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import Connection, Transport
+from failover.kube.cron_jobs import CronJobs
 from failover.kube.direct import DirectRequests
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE, FENCE_PATH, epoch_of
 from failover.kube.follower import Follower
 from failover.kube.inventory import assemble
-from failover.kube.objects import autoscaler_path, object_path, selector_text, workload_state
+from failover.kube.objects import object_path, path_of_autoscaler, selector_text, workload_state
 from failover.kube.reader import Reader
 from failover.kube.rights import FenceProof, check_rights, prove_fence
+from failover.kube.scale_bodies import after_scale, from_number_to_number, scaled_event
+from failover.kube.scaled_objects import pause_patch
 from failover.kube.scheduling import NodePools
 from failover.kube.stream import NEVER
 from failover.kube.template_shapes import PodTemplate
 from failover.kube.watching import WorkloadWatches
-from failover.model.changes import ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -39,7 +43,14 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.ids import ApplicationName, ClusterName, Epoch
-from failover.model.inventory import RESTARTED_FOR, ClusterInventory, RightProblem, WorkloadState
+from failover.model.inventory import (
+    RESTARTED_FOR,
+    SCALED_OBJECT,
+    ClusterInventory,
+    RightProblem,
+    WorkloadState,
+    limit_fields,
+)
 from failover.model.objects import (
     Listing,
     Manifest,
@@ -57,6 +68,7 @@ from failover.supervision import Report
 
 MERGE = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
+TIME = "%Y-%m-%dT%H:%M:%SZ"
 NEW_S = 60.0
 """So long a workload counts as just created."""
 SCALES_MAX = 4
@@ -101,6 +113,7 @@ class KubeCluster:
         self._remover = ObjectRemover(
             self._transport, self._objects.discovery, self._reader.read_metadata, self._send
         )
+        self._cron_jobs = CronJobs(self._transport, self._reader.read_metadata, self._send)
         self._identified: dict[Epoch, str] = {}
         self._seen: dict[WorkloadRef, WorkloadState] = {}
         self._scaled_uids: dict[WorkloadRef, str] = {}
@@ -167,6 +180,8 @@ class KubeCluster:
         """Whether a pod that the workload selects has not ended yet. Raises NotFound without the object."""
         item = await self._transport.get(object_path(workload))
         try:
+            if workload.api.group != "apps" and not (item["spec"].get("selector") or {}).get("matchLabels"):
+                return workload_state(workload, item, []).may_run
             selector = quote(selector_text(item["spec"]["selector"]))
             path = f"/api/v1/namespaces/{workload.namespace}/pods?labelSelector={selector}"
             found = await self._transport.get(f"{path}&fieldSelector={NOT_ENDED}&limit=1")
@@ -174,6 +189,9 @@ class KubeCluster:
         except (KeyError, TypeError, AttributeError) as error:
             sentence = f"{self.name}: the pods of {workload} cannot be read ({type(error).__name__}: {error})"
             raise Unavailable(sentence, target=self.name) from None
+
+    async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
+        return await self._cron_jobs.read(ref, with_jobs=with_jobs)
 
     async def compare_objects(
         self,
@@ -242,11 +260,12 @@ class KubeCluster:
         if change.field is ScaleField.AUTOSCALER_MIN:
             self._scaled_uids.pop(change.workload, None)
             return await self._scale_autoscaler(permit, change)
+        await self._pause_keda_at_zero(permit, change)
         path = f"{object_path(change.workload)}/scale?fieldManager={permit.field_manager}"
         if uid := self._created_lately(change.workload):
             # Refused if another number stands there. The request below then finds out whose it is.
             with suppress(Rejected, Conflict):
-                patch = _from_number_to_number(change, uid)
+                patch = from_number_to_number(change, uid)
                 answer = await self._send(permit, "PATCH", path, patch, content_type=JSON_PATCH)
                 return self._scaled(change, answer)
         version, left = change.resource_version, SCALES_MAX
@@ -261,19 +280,35 @@ class KubeCluster:
                 if not version:
                     raise
 
+    async def _pause_keda_at_zero(self, permit: Permit, change: ScaleChange) -> None:
+        seen = self._seen.get(change.workload)
+        if (
+            seen is not None
+            and seen.autoscaler is not None
+            and seen.autoscaler.name.startswith(SCALED_OBJECT)
+        ):
+            path = path_of_autoscaler(change.workload.namespace, seen.autoscaler.name)
+            if patch := pause_patch(await self._transport.get(path), change.after):
+                await self.direct.patch(permit, change.cluster_uid, path, patch)
+
     async def restart(self, permit: Permit, change: RestartChange) -> None:
-        """Replace the pods as `kubectl rollout restart` does, by an annotation of their template."""
+        """Replace the pods as `kubectl rollout restart` does. A Rollout's template stays, since a change of it begins a canary."""
         await self._identify(permit, change.cluster_uid)
-        body = {
-            "metadata": {"resourceVersion": change.resource_version},
-            "spec": {"template": {"metadata": {"annotations": {RESTARTED_FOR: change.mark}}}},
-        }
+        metadata: dict[str, Any] = {"resourceVersion": change.resource_version}
+        marked = {"annotations": {RESTARTED_FOR: change.mark}}
+        body = {"metadata": metadata, "spec": {"template": {"metadata": marked}}}
+        if change.workload.is_rollout:
+            body = {"metadata": metadata | marked, "spec": {"restartAt": f"{self._clock.now().wall:{TIME}}"}}
         path = f"{object_path(change.workload)}?fieldManager={permit.field_manager}"
         await self._send(permit, "PATCH", path, body, content_type=MERGE)
 
+    async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
+        await self._identify(permit, change.cluster_uid)
+        return await self._cron_jobs.set(permit, change)
+
     def _scaled(self, change: ScaleChange, answer: dict[str, Any]) -> WorkloadState:
         self._scaled_uids[change.workload] = _uid_of(answer)
-        return _after_scale(change, answer, self._seen.get(change.workload))
+        return after_scale(change, answer, self._seen.get(change.workload))
 
     def _created_lately(self, workload: WorkloadRef) -> str:
         """The UID of a workload that gets its first replicas moments after we created it; "" for all others.
@@ -302,10 +337,11 @@ class KubeCluster:
 
     async def _scale_autoscaler(self, permit: Permit, change: ScaleChange) -> WorkloadState:
         """Set only what the plan names: a field that we write would be ours in the eyes of its owner's next apply."""
-        path = f"{autoscaler_path(change.workload.namespace)}/{change.autoscaler}"
-        limits = {"minReplicas": change.after}
+        path = path_of_autoscaler(change.workload.namespace, change.autoscaler)
+        least, most = limit_fields(change.autoscaler)
+        limits = {least: change.after}
         if change.autoscaler_max is not None:
-            limits["maxReplicas"] = change.autoscaler_max
+            limits[most] = change.autoscaler_max
         body = {"metadata": {"resourceVersion": change.resource_version}, "spec": limits}
         answer = await self._send(
             permit, "PATCH", f"{path}?fieldManager={permit.field_manager}", body, content_type=MERGE
@@ -389,27 +425,7 @@ class KubeCluster:
         """A Kubernetes Event on the changed object. `kubectl describe` finds it by the object's UID."""
         ref = change.workload
         uid = self._scaled_uids.get(ref) or _uid_of(await self._transport.get(object_path(ref)))
-        now = f"{self._clock.now().wall:%Y-%m-%dT%H:%M:%SZ}"
-        body: dict[str, Any] = {
-            "apiVersion": "v1",
-            "kind": "Event",
-            "metadata": {"generateName": f"{ref.name}.failover-", "namespace": ref.namespace},
-            "involvedObject": {
-                "apiVersion": "apps/v1",
-                "kind": ref.object_kind,
-                "name": ref.name,
-                "namespace": ref.namespace,
-                "uid": uid,
-            },
-            "reason": "FailoverScaled",
-            "message": message[:1000],
-            "type": "Normal",
-            "source": {"component": "failover"},
-            "reportingComponent": "failover",
-            "firstTimestamp": now,
-            "lastTimestamp": now,
-            "count": 1,
-        }
+        body = scaled_event(ref, uid, message, f"{self._clock.now().wall:{TIME}}")
         await self._send(permit, "POST", f"/api/v1/namespaces/{quote(ref.namespace)}/events", body)
 
     async def _identify(self, permit: Permit, expected: str) -> None:
@@ -435,50 +451,3 @@ class KubeCluster:
 def _uid_of(item: dict[str, Any]) -> str:
     metadata = item.get("metadata")
     return str(metadata.get("uid", "")) if isinstance(metadata, dict) else ""
-
-
-def _from_number_to_number(change: ScaleChange, uid: str) -> list[dict[str, Any]]:
-    """A JSON patch of a Scale that holds as long as it is this object, with the number that the change expects.
-
-    Controllers write the status of a new workload several times a second, and each time its `resourceVersion` moves. A server
-    leaves out `replicas` where it is 0.
-    """
-    before = {"replicas": change.before} if change.before else {}
-    return [
-        {"op": "test", "path": "/metadata/uid", "value": uid},
-        {"op": "test", "path": "/spec", "value": before},
-        {"op": "add", "path": "/spec/replicas", "value": change.after},
-    ]
-
-
-def _after_scale(change: ScaleChange, answer: dict[str, Any], before: WorkloadState | None) -> WorkloadState:
-    """The workload after a scale request. The answer tells no readiness, so that is as last read (`before`).
-
-    A server leaves out `spec.replicas` where it is 0. Raises OutcomeUnknown for an answer that is no Scale: the request
-    was sent, so only a read-back can tell (I19).
-    """
-    try:
-        if answer.get("kind") != "Scale":
-            raise ValueError("no Scale")
-        wanted = int((answer.get("spec") or {}).get("replicas") or 0)
-        pods = int((answer.get("status") or {}).get("replicas") or 0)
-        version = str((answer.get("metadata") or {}).get("resourceVersion", ""))
-    except (ValueError, TypeError, AttributeError):
-        raise OutcomeUnknown(
-            f"{change.cluster}: the answer to the scale request is not a Scale object", target=change.cluster
-        ) from None
-    if wanted != change.after:
-        raise OutcomeUnknown(
-            f"{change.cluster}: {change.after} replicas were asked for, and the answer says {wanted}",
-            target=change.cluster,
-        )
-    before = before or WorkloadState(ref=change.workload, exists=True)
-    return replace(
-        before,
-        exists=True,
-        wanted=wanted,
-        ready=min(before.ready, wanted),
-        pods=pods,
-        settled=False,
-        resource_version=version,
-    )

@@ -4,7 +4,6 @@ from collections.abc import Iterable, Iterator
 
 from failover.kube.database_roles import GROUP, PLURAL, STATUS_PORT
 from failover.kube.direct import proxy_name
-from failover.kube.objects import PLURALS
 from failover.model.databases import DatabaseMember, Driver
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy
@@ -46,7 +45,7 @@ def member_rights(
 
 def restart_rights(policy: Policy, cluster: ClusterName | None) -> list[Right]:
     return [
-        ("patch", "apps", PLURALS[ref.object_kind], "", ref.namespace, ref.name)
+        ("patch", ref.api.group, ref.api.plural, "", ref.namespace, ref.name)
         for application in policy.applications
         if any(use.restart for use in application.databases)
         for ref in (
@@ -54,5 +53,5 @@ def restart_rights(policy: Policy, cluster: ClusterName | None) -> list[Right]:
             if cluster is None
             else application.workloads_at(cluster)
         )
-        if ref.object_kind != "ReplicaSet"
+        if ref.can_restart
     ]

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 from msgspec import json, structs
 
+from failover.kube.objects import pod_template
 from failover.kube.pod_requests import replica_requests
 from failover.kube.pods import PodsSeen, Template
 from failover.kube.quotas import Quotas
@@ -35,7 +36,7 @@ class Surroundings:
     def complete(self, state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
         """The state of a workload with everything that its surroundings say. `item`: the object. Raises ValueError."""
         ref, newest = state.ref, self.pods.newest(state.ref)
-        written = msgspec.convert((item.get("spec") or {}).get("template") or {}, PodTemplate)
+        written = msgspec.convert(pod_template(item), PodTemplate)
         template = written if newest is None else _as_admitted(written, newest)
         spec = template.spec or TemplateSpec()
         replica = self.quotas.with_defaults(ref.namespace, spec) if newest is None else newest.spec
@@ -48,6 +49,7 @@ class Surroundings:
         return replace(
             state,
             requests=requests,
+            sized=state.sized or newest is not None,
             scheduling=replace(scheduling, quotas=quotas) if quotas else scheduling,
             waiting=(*self.pods.waiting(ref), *not_created),
             longest_start_s=self.pods.longest_start_s(ref, state.progress_deadline_s),

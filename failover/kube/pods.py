@@ -13,6 +13,8 @@ from msgspec.structs import replace
 from failover.kube.shapes import AdmittedSpec, Condition, ContainerStatus, Owner, Pod, PodMetadata, PodStatus
 from failover.model.inventory import WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
+from failover.model.workload_kinds import ROLLOUT
+from failover.kube.argo_rollouts import POD_HASH
 from failover.model.text import one_line
 from failover.model.time import Now
 
@@ -94,10 +96,12 @@ class Replicas:
             return known
 
     def _owner(self, metadata: PodMetadata, owners: list[Owner]) -> WorkloadRef | None:
-        template = (metadata.labels or {}).get("pod-template-hash", "")
+        labels = metadata.labels or {}
+        template = labels.get(POD_HASH) or labels.get("pod-template-hash", "")
         key = (metadata.namespace, owners[0].kind, owners[0].name, template)
         if key not in self._by_owner or len(owners) > 1:
-            found = (self._refs.get(one) for one in _owners(metadata.namespace, owners, template))
+            named = _owners(metadata.namespace, owners, template, of_rollout=POD_HASH in labels)
+            found = (self._refs.get(one) for one in named)
             self._by_owner[key] = next(filter(None, found), None)
         return self._by_owner[key]
 
@@ -242,14 +246,14 @@ def _apart_from_page(spec: AdmittedSpec) -> AdmittedSpec:
     )
 
 
-def _owners(namespace: str, owners: list[Owner], template: str) -> Iterator[WorkloadRef]:
-    """The object that made the pod, and the Deployment behind it if that is a ReplicaSet."""
+def _owners(namespace: str, owners: list[Owner], template: str, *, of_rollout: bool) -> Iterator[WorkloadRef]:
+    """The object that made the pod, and the Deployment or Rollout behind it if that is a ReplicaSet."""
     for owner in owners:
         if not owner.controller:
             continue
         if owner.kind == "ReplicaSet" and template and owner.name.endswith(f"-{template}"):
             name = owner.name.removesuffix(f"-{template}")
-            yield WorkloadRef(object_kind="Deployment", namespace=namespace, name=name)
+            yield WorkloadRef(object_kind=ROLLOUT if of_rollout else "Deployment", namespace=namespace, name=name)
         yield WorkloadRef(object_kind=owner.kind, namespace=namespace, name=owner.name)
 
 

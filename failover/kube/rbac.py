@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from failover.kube import database_roles
+from failover.kube import database_roles, scaled_objects
 from failover.kube.apply.field_owners import MANAGER
 from failover.kube.apply.rights import Plurals, defined_plurals, object_rules
 from failover.kube.database_rights import database_rights
@@ -21,7 +21,6 @@ from failover.kube.fence import (
     NO_EPOCH,
     OBJECTS_FENCE,
 )
-from failover.kube.objects import PLURALS
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifest, Manifests
 from failover.model.policy import Policy, WorkloadRef
@@ -198,12 +197,17 @@ def _workload_rules(refs: list[WorkloadRef]) -> list[dict[str, Any]]:
     """Scale the named workloads, set the limits of their autoscalers, see their Services, create Events."""
     if not refs:
         return []
-    plurals = sorted({PLURALS[ref.object_kind] for ref in refs})
-    rules = [_rule("apps", plurals, ["get", "list", "watch"])]
-    for plural in plurals:
-        names = sorted(ref.name for ref in refs if PLURALS[ref.object_kind] == plural)
-        rules.append(_rule("apps", [f"{plural}/scale"], ["patch"], names))
+    rules = []
+    for group in sorted({ref.api.group for ref in refs}):
+        plurals = sorted({ref.api.plural for ref in refs if ref.api.group == group})
+        rules.append(_rule(group, plurals, ["get", "list", "watch"]))
+        for plural in plurals:
+            names = sorted(ref.name for ref in refs if (ref.api.group, ref.api.plural) == (group, plural))
+            rules.append(_rule(group, [f"{plural}/scale"], ["patch"], names))
+    if any(ref.is_rollout for ref in refs):  # for the template of a `workloadRef`
+        rules.append(_rule("apps", ["deployments"], ["get"]))
     rules.append(_rule("autoscaling", ["horizontalpodautoscalers"], ["get", "list", "patch"]))
+    rules.append(_rule(scaled_objects.GROUP, [scaled_objects.PLURAL], ["get", "list", "patch"]))
     rules.append(_rule("", ["services"], ["list"]))
     rules.append(_rule("", ["events"], ["create"]))
     if any(ref.object_kind != "StatefulSet" for ref in refs):
@@ -245,19 +249,20 @@ def fence_policy() -> list[dict[str, Any]]:
 
 
 def _scaling_fence() -> list[dict[str, Any]]:
-    """Judges changes of replicas, restarts, and the roles and fences of databases. Their field manager names the epoch."""
+    """Judges changes of replicas, restarts, schedules, and the roles and fences of databases. Their field manager names the epoch."""
     ours = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
     number = "request.options.fieldManager.matches('^failover-e[0-9]+$')"
-    scales = _resources(
-        "apps", "v1", ["UPDATE"], ["deployments/scale", "statefulsets/scale", "replicasets/scale"]
-    )
+    scales = _resources("*", "*", ["UPDATE"], ["*/scale"])
+    of_keda = _resources(scaled_objects.GROUP, "*", ["UPDATE"], [scaled_objects.PLURAL])
+    rollouts = _resources("argoproj.io", "*", ["UPDATE"], ["rollouts"])
+    schedules = _resources("batch", "v1", ["UPDATE"], ["cronjobs", "cronjobs/status"])
     autoscalers = _resources("autoscaling", "v2", ["UPDATE"], ["horizontalpodautoscalers"])
     workloads = _resources("apps", "v1", ["UPDATE"], ["deployments", "statefulsets"])
     members = _resources(database_roles.GROUP, "v1", ["UPDATE"], [database_roles.PLURAL])
     return _policy(
         FENCE_NAME,
         ours=ours,
-        matching={"resourceRules": [scales, autoscalers, workloads, members]},
+        matching={"resourceRules": [scales, autoscalers, of_keda, workloads, rollouts, schedules, members]},
         number=number,
         epoch="request.options.fieldManager.substring(10)",
     )

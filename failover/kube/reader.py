@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from msgspec import Raw, json
 
+from failover.kube.argo_rollouts import holder_path, with_template
 from failover.kube.connection.responses import (
     AnswerTooLarge,
     Forbidden,
@@ -25,6 +26,7 @@ from failover.kube.objects import autoscaler_path, list_path, object_path
 from failover.kube.pages import Page, PageDecoder, in_turn
 from failover.kube.questions import Ask, Questions, concerns_all
 from failover.kube.quotas import LIMIT_RANGES_PATH, QUOTAS_PATH, Quotas
+from failover.kube.scaled_objects import scaled_objects_path
 from failover.kube.services import Service, services_path
 from failover.kube.shapes import Named, NodeMetrics
 from failover.kube.tables import NodeTable, PodTable, Table
@@ -42,6 +44,7 @@ PAGE_BYTES = 8 * 1024 * 1024
 LIST_ATTEMPTS_MAX = 3
 METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 SINGLE_GETS_MAX = 3
+READINGS_WITHOUT_KEDA = 3
 METRICS_PATH = "/apis/metrics.k8s.io/v1beta1/nodes"
 
 METRICS = PageDecoder(NodeMetrics)
@@ -69,6 +72,8 @@ class Reader:
         self._questions = Questions(transport.target)
         self._limits: dict[str, int] = {}
         """Objects on a page, by path, where they are so large that a whole page would hold up the event loop."""
+        self._without_keda: dict[str, int] = {}
+        """By namespace: how many more readings do not ask for ScaledObjects."""
 
     async def uid(self) -> str:
         """The identity of the cluster: the UID of its namespace kube-system."""
@@ -240,7 +245,7 @@ class Reader:
         """States in the order of `refs`, without what pods and Services say. Raises TargetError unless all are known."""
         found: dict[WorkloadRef, WorkloadState] = {}
         for path, group in _groups(refs).items():
-            await self._read_group(path, group, READ_TIMEOUT_S)
+            await self._read_group(path, group, READ_TIMEOUT_S, always=True)
             for ref in group.refs:
                 state = state_of(self._transport.target, ref, group, None)
                 if isinstance(state, TargetError):
@@ -248,14 +253,37 @@ class Reader:
                 found[ref] = state
         return tuple(found[ref] for ref in refs)
 
-    async def _read_group(self, path: str, group: Group, timeout_s: float) -> None:
+    async def _read_group(self, path: str, group: Group, timeout_s: float, *, always: bool = False) -> None:
         """Few workloads are read one by one, many by list."""
-        if len(group.refs) <= SINGLE_GETS_MAX:
-            group.items = await self._few(group.refs, timeout_s)
-        else:
-            group.items = await self._many(path, group.refs, timeout_s)
+        first = group.refs[0]
+        try:
+            if len(group.refs) <= SINGLE_GETS_MAX:
+                group.items = await self._few(group.refs, timeout_s)
+            else:
+                group.items = await self._many(path, group.refs, timeout_s)
+        except NoSuchPath:
+            if first.api.group == "apps":
+                raise
+            return  # the cluster lacks the kind's definition, and so all its objects
+        for ref, item in group.items.items():
+            if ref.is_rollout and isinstance(item, dict) and (holder := holder_path(item)):
+                with suppress(NotFound, Forbidden):
+                    group.items[ref] = with_template(item, await self._transport.get(holder, timeout_s=timeout_s))
         if any(isinstance(item, dict) for item in group.items.values()):
-            group.autoscalers = await self._list(autoscaler_path(group.refs[0].namespace), timeout_s)
+            group.autoscalers = await self._list(autoscaler_path(first.namespace), timeout_s)
+            group.autoscalers += await self._scaled_objects(first.namespace, timeout_s, always=always)
+
+    async def _scaled_objects(self, namespace: str, timeout_s: float, *, always: bool) -> list[Item]:
+        """Most clusters have no KEDA. Unless `always`, a namespace that showed none is asked only now and then."""
+        left = self._without_keda.get(namespace, 0)
+        if left and not always:
+            self._without_keda[namespace] = left - 1
+            return []
+        found: list[Item] = []
+        with suppress(Forbidden):
+            found = await self._list(scaled_objects_path(namespace), timeout_s)
+        self._without_keda[namespace] = 0 if found else READINGS_WITHOUT_KEDA
+        return found
 
     async def _few(
         self, wanted: Sequence[WorkloadRef], timeout_s: float
@@ -265,6 +293,8 @@ class Reader:
             try:
                 found[ref] = await self._transport.get(object_path(ref), timeout_s=timeout_s)
             except (Forbidden, NoSuchPath) as error:
+                if isinstance(error, NoSuchPath) and ref.api.group != "apps":
+                    raise
                 found[ref] = error
             except NotFound:
                 continue
@@ -304,7 +334,7 @@ def _groups(refs: Sequence[WorkloadRef]) -> dict[str, Group]:
     """The workloads by the path of their list."""
     found: dict[str, Group] = defaultdict(Group)
     for ref in refs:
-        found[list_path(ref.object_kind, ref.namespace)].refs.append(ref)
+        found[list_path(ref)].refs.append(ref)
     return dict(found)
 
 

@@ -4,14 +4,16 @@ from collections.abc import Iterable, Sequence
 from enum import StrEnum
 
 from failover.kube.access import Access, in_words, words_of
+from failover.kube.argo_rollouts import holder_of
+from failover.kube.scaled_objects import KIND
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
-from failover.kube.objects import PLURALS, autoscaler_path, object_path
+from failover.kube.objects import object_path, path_of_autoscaler
 from failover.kube.reader import Reader
 from failover.model.errors import Conflict, FencedOff, TargetError
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem, WorkloadState
+from failover.model.inventory import RightProblem, WorkloadState, limit_fields
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.rbac import MissingRights, Right
@@ -33,12 +35,12 @@ def needed_rights(workloads: Sequence[WorkloadRef], *, fence: bool) -> tuple[Rig
     }
     found["get", "", "namespaces", "", "", "kube-system"] = None
     for ref in workloads:
-        plural = PLURALS[ref.object_kind]
+        group, plural = ref.api.group, ref.api.plural
         for verb in ("get", "list"):
-            found[verb, "apps", plural, "", ref.namespace, ""] = None
+            found[verb, group, plural, "", ref.namespace, ""] = None
         for verb in ("get", "list", "patch"):
             found[verb, "autoscaling", "horizontalpodautoscalers", "", ref.namespace, ""] = None
-        found["patch", "apps", plural, "scale", ref.namespace, ref.name] = None
+        found["patch", group, plural, "scale", ref.namespace, ref.name] = None
         found["create", "", "events", "", ref.namespace, ""] = None
     if fence:
         for verb in ("get", "patch"):
@@ -61,7 +63,7 @@ def helpful_rights(workloads: Sequence[WorkloadRef]) -> dict[Right, str]:
     )
     found |= {("list", "", "services", "", ref.namespace, ""): services for ref in workloads}
     return found | {
-        ("watch", "apps", PLURALS[ref.object_kind], "", ref.namespace, ""): polls for ref in workloads
+        ("watch", ref.api.group, ref.api.plural, "", ref.namespace, ""): polls for ref in workloads
     }
 
 
@@ -115,7 +117,7 @@ def missing_rights(name: ClusterName, rights: Iterable[Right], remedy: str) -> l
 async def _dry_runs(
     transport: Transport, reader: Reader, name: ClusterName, states: Sequence[WorkloadState]
 ) -> list[RightProblem]:
-    problems = []
+    problems = await _template_holders(transport, name, states)
     for state in states:
         if not state.exists:
             sentence = f"{state.ref} does not exist there, so this cluster cannot take its replicas; create it with 0 replicas"
@@ -125,6 +127,7 @@ async def _dry_runs(
             sentence = (
                 f"{state.autoscaler.owner} made the autoscaler {state.autoscaler.name} of {state.ref} and may set its minimum "
                 "back: a failover then gets no more replicas there than the load asks for"
+                f"{'. Join it again, for the right to change ScaledObjects' * state.autoscaler.owner.startswith(KIND)}"
             )
             problems.append(RightProblem(target=name, sentence=sentence, warning=True))
         try:
@@ -143,12 +146,26 @@ async def _dry_runs(
     return problems
 
 
+async def _template_holders(
+    transport: Transport, name: ClusterName, states: Sequence[WorkloadState]
+) -> list[RightProblem]:
+    """Workloads that only hold the template of a Rollout among them."""
+    problems = []
+    for rollout in (one.ref for one in states if one.exists and one.ref.is_rollout):
+        holder = holder_of(await transport.get(object_path(rollout)))
+        for ref in (one.ref for one in states if one.ref.namespace == rollout.namespace):
+            if (ref.object_kind, ref.name) == holder:
+                sentence = f"{ref} only holds the template of {rollout}: take it out of `workloads`"
+                problems.append(RightProblem(target=name, sentence=sentence))
+    return problems
+
+
 async def _dry_run(transport: Transport, state: WorkloadState) -> None:
     """Set the number that a failover would change to its present value, without effect."""
     path, spec = f"{object_path(state.ref)}/scale", {"replicas": state.wanted}
     if state.autoscaler is not None:
-        path = f"{autoscaler_path(state.ref.namespace)}/{state.autoscaler.name}"
-        spec = {"minReplicas": state.autoscaler.min_replicas}
+        path = path_of_autoscaler(state.ref.namespace, state.autoscaler.name)
+        spec = {limit_fields(state.autoscaler.name)[0]: state.autoscaler.min_replicas}
     await transport.send(
         "PATCH", f"{path}?dryRun=All&fieldManager=failover-check", {"spec": spec}, content_type=MERGE
     )

@@ -10,6 +10,8 @@ from failover.kube.granting import RBAC
 from failover.kube.owner import OwnedCluster
 from failover.model.policy import WorkloadRef
 from failover.model.rbac import rules_of
+from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT
+from failover.kube.argo_rollouts import holder_of, with_template
 
 Item = Mapping[str, Any]
 SYSTEM = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMESPACE})
@@ -66,33 +68,40 @@ class Running:
 
 
 async def survey(cluster: OwnedCluster) -> list[Running]:
-    """The Deployments and StatefulSets outside Kubernetes' own namespaces. Raises TargetError."""
+    """The Deployments, StatefulSets and Rollouts outside Kubernetes' own namespaces. Raises TargetError."""
     controllers = await _controller_accounts(cluster)
     scaled = {
         (target.get("kind"), item["metadata"]["namespace"], target.get("name"))
         for item in await cluster.items("/apis/autoscaling/v2/horizontalpodautoscalers") or ()
         for target in (item["spec"]["scaleTargetRef"],)
     }
-    found = []
-    for kind in ("Deployment", "StatefulSet"):
-        for item in await cluster.items(f"/apis/apps/v1/{kind.lower()}s") or ():
-            namespace, name = item["metadata"]["namespace"], item["metadata"]["name"]
-            if namespace not in SYSTEM:
-                found.append(
-                    Running(
-                        ref=WorkloadRef(object_kind=kind, namespace=namespace, name=name),
-                        replicas=int(item["spec"].get("replicas", 1)),
-                        autoscaled=(kind, namespace, name) in scaled,
-                        infrastructure=infrastructure_of(item, controllers),
-                    )
-                )
-    return found
+    items: dict[WorkloadRef, Item] = {}
+    for kind in ("Deployment", "StatefulSet", ROLLOUT):
+        api = DEFAULT_KINDS[kind]
+        for item in await cluster.items(f"/apis/{api.api_version}/{api.plural}") or ():
+            if (namespace := item["metadata"]["namespace"]) not in SYSTEM:
+                items[WorkloadRef(object_kind=kind, namespace=namespace, name=item["metadata"]["name"])] = item
+    holders = set()
+    for ref, item in items.items():
+        if ref.is_rollout and (held := holder_of(item)):
+            holders.add(holder := WorkloadRef(object_kind=held[0], namespace=ref.namespace, name=held[1]))
+            items[ref] = with_template(item, items[holder]) if holder in items else item
+    return [
+        Running(
+            ref=ref,
+            replicas=int(item["spec"].get("replicas", 1)),
+            autoscaled=(ref.object_kind, ref.namespace, ref.name) in scaled,
+            infrastructure=infrastructure_of(item, controllers),
+        )
+        for ref, item in items.items()
+        if ref not in holders
+    ]
 
 
 def infrastructure_of(workload: Item, controllers: frozenset[tuple[str, str]] = frozenset()) -> str:
     """Why a workload belongs to its cluster; "" if it does not. `controllers`: namespace and name of accounts that control the cluster."""
-    metadata, pod = workload["metadata"], workload["spec"]["template"]["spec"]
-    image = re.sub(r"[:@][^/]*$", "", str(pod["containers"][0].get("image", "")))
+    metadata, pod = workload["metadata"], (workload["spec"].get("template") or {}).get("spec") or {}
+    image = re.sub(r"[:@][^/]*$", "", str((pod.get("containers") or [{}])[0].get("image", "")))
     names = [metadata["name"], *_labelled(metadata), "/".join(image.split("/")[-2:])]
     for what, words in PRODUCTS.items():
         if any(words.search(name) for name in (metadata["namespace"], *names)):

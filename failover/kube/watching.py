@@ -45,7 +45,7 @@ class WorkloadWatches:
 
     async def wait_for_change(self, states: Sequence[WorkloadState], within_s: float) -> None:
         """Return once one of the workloads is no longer as in `states`, or after `within_s`. Raises nothing of the target."""
-        watched = [(self._watch_of(list_path(one.ref.object_kind, one.ref.namespace)), one) for one in states]
+        watched = [(self._watch_of(list_path(one.ref)), one) for one in states]
         with suppress(TimeoutError):
             async with asyncio.timeout(within_s):
                 while not any(watch.is_ahead_of(state) for watch, state in watched):

@@ -156,7 +156,26 @@ class RestartChange:
         return self.cluster
 
 
-Change: TypeAlias = ScaleChange | RecordsChange | RaiseFence | ObjectChange | DatabaseChange | RestartChange
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CronJobChange:
+    """Set `spec.suspend` of a CronJob. `last_schedule`: becomes its `status.lastScheduleTime` first."""
+
+    kind: ClassVar[str] = "cron-job"
+    cluster: ClusterName
+    cluster_uid: str
+    object: ObjectRef
+    suspend: bool
+    resource_version: str
+    last_schedule: datetime | None = None
+
+    @property
+    def target(self) -> str:
+        return self.cluster
+
+
+Change: TypeAlias = (
+    ScaleChange | RecordsChange | RaiseFence | ObjectChange | DatabaseChange | RestartChange | CronJobChange
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -24,11 +24,11 @@ class DecodeError(ValueError):
     """Data does not fit the type; the message names the path."""
 
 
-def later(default: Any) -> Any:
+def later(default: Any, *, compare: bool = True) -> Any:
     """A dataclass field added after journals were written. Omitted from the JSON while it has its default, so that
     old hashes stay valid.
     """
-    return field(default=default, metadata={"later": True})
+    return field(default=default, compare=compare, metadata={"later": True})
 
 
 def to_plain(value: Any) -> Any:

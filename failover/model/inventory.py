@@ -6,9 +6,10 @@ from enum import StrEnum
 from functools import cached_property
 
 from failover.model.codec import later
+from failover.model.cron_jobs import CronJobState
 from failover.model.delivery import Delivery
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.objects import Progress, Readiness
+from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.policy import WorkloadRef
 from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, places_on, total
 from failover.model.scheduling import ANYWHERE, Scheduling
@@ -29,10 +30,10 @@ __all__ = [
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Autoscaler:
-    """The HorizontalPodAutoscaler that owns a workload's replicas. Plans change its `minReplicas` instead of them.
+    """The HorizontalPodAutoscaler or ScaledObject that owns a workload's replicas. Plans change its minimum instead of them.
 
-    `owner`: the object that made it and sets its limits, such as `ScaledObject web` of KEDA; `managers`: field managers
-    that wrote `minReplicas`, latest last.
+    `name`: of a ScaledObject, with `SCALED_OBJECT` before it. `owner`: the object that made it and sets its limits. `managers`:
+    field managers that wrote the minimum, latest last.
     """
 
     name: str
@@ -43,6 +44,23 @@ class Autoscaler:
     managers: tuple[str, ...] = later(())
     delivery: Delivery | None = later(None)
     """The tool that would put `minReplicas` back."""
+    idles: bool = later(False)
+    """Without load it stops the last replica, whatever its minimum."""
+
+
+SCALED_OBJECT = "scaledobject/"
+
+
+def autoscaler_text(namespace: str, name: str) -> str:
+    """`horizontalpodautoscaler/shop/web`."""
+    kind, _, name = name.rpartition("/")
+    return f"{kind or 'horizontalpodautoscaler'}/{namespace}/{name}"
+
+
+def limit_fields(name: str) -> tuple[str, str]:
+    """The keys of the minimum and the maximum in the `spec` of the autoscaler of this name."""
+    keda = name.startswith(SCALED_OBJECT)
+    return ("minReplicaCount", "maxReplicaCount") if keda else ("minReplicas", "maxReplicas")
 
 
 class WaitCause(StrEnum):
@@ -124,7 +142,13 @@ class WorkloadState:
     claim_templates: bool = later(False)
     """It is a StatefulSet that makes a volume claim for each replica."""
     restarted_for: str = later("")
-    """The annotation `RESTARTED_FOR` of its template."""
+    """The annotation `RESTARTED_FOR` of its template; of a Rollout, its own."""
+    sized: bool = later(True)
+    """False where neither a template nor a pod tells its `requests`."""
+    unpromoted: bool = later(False)
+    """It is a Rollout whose template is not its stable version: a canary or a preview is open, or was aborted."""
+    unscalable: str = later("")
+    """Why its controller would not follow another number of replicas."""
 
     @property
     def rollout(self) -> Readiness:
@@ -171,6 +195,7 @@ class WorkloadState:
             waiting=before.waiting,
             longest_start_s=before.longest_start_s,
             requests=before.requests if before.exists else self.requests,
+            sized=before.sized or self.sized,
             scheduling=before.scheduling,
             on_nodes=before.on_nodes,
             refused=before.refused,
@@ -237,6 +262,12 @@ class ClusterInventory:
     odd: tuple[str, ...] = ()
     unread: tuple[tuple[WorkloadRef, str], ...] = later(())
     """Workloads that could not be read, each with the cause and its remedy. They are unknown, and not among `workloads`."""
+
+    cron_jobs: tuple[CronJobState, ...] = later(())
+    """The CronJobs that are due in one cluster of the fleet, as far as they could be read."""
+
+    def cron_job(self, ref: ObjectRef) -> CronJobState | None:
+        return next((one for one in self.cron_jobs if one.ref == ref), None)
 
     def workload(self, ref: WorkloadRef) -> WorkloadState | None:
         return self._by_ref.get(ref)

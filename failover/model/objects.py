@@ -9,6 +9,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
 from failover.model.resources import ONE_POD, Resources
 from failover.model.scheduling import ANYWHERE, Scheduling
+from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind
 
 WORKLOAD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet")
 """Kinds of the group `apps` whose replicas are divided over clusters."""
@@ -57,6 +58,10 @@ class ObjectRef:
     kind: str
     namespace: str
     name: str
+    scaled: WorkloadKind | None = later(None, compare=False)
+    """The policy makes it a workload, although its kind is none by default."""
+    template_only: bool = later(False, compare=False)
+    """A Rollout takes its pods' template from it, so it is no workload."""
 
     def __str__(self) -> str:
         """`Deployment/shop/web`; custom resources with their group: `Widget.example.com/shop/blue`."""
@@ -70,6 +75,8 @@ class ObjectRef:
     @property
     def stage(self) -> int:
         """Its place in the order of creation. Objects of one stage do not need each other."""
+        if self.group != "apps" and self.workload is not None:
+            return len(STAGES) + 1  # a Rollout is invalid without the routes and analyses that it names
         return _STAGE_OF.get(self.kind, len(STAGES))
 
     @property
@@ -85,6 +92,10 @@ class ObjectRef:
     @property
     def is_job(self) -> bool:
         return (self.group, self.kind) == ("batch", "Job")
+
+    @property
+    def is_cron_job(self) -> bool:
+        return (self.group, self.kind) == ("batch", "CronJob")
 
     @property
     def is_custom(self) -> bool:
@@ -104,15 +115,20 @@ class ObjectRef:
     @property
     def workload(self) -> WorkloadRef | None:
         """The workload that this is; None for other kinds."""
-        if self.group != "apps" or self.kind not in WORKLOAD_KINDS:
+        kind = self.scaled or DEFAULT_KINDS.get(self.kind)
+        if kind is None or kind.group != self.group or self.template_only:
             return None
-        return WorkloadRef(object_kind=self.kind, namespace=self.namespace, name=self.name)
+        return WorkloadRef(object_kind=self.kind, namespace=self.namespace, name=self.name, custom=self.scaled)
 
 
 def object_of(workload: WorkloadRef) -> ObjectRef:
     """The object of a workload."""
     return ObjectRef(
-        group="apps", kind=workload.object_kind, namespace=workload.namespace, name=workload.name
+        group=workload.api.group,
+        kind=workload.object_kind,
+        namespace=workload.namespace,
+        name=workload.name,
+        scaled=workload.custom,
     )
 
 
@@ -177,6 +193,12 @@ class Traits:
     hook: Hook | None = None
     webhook: WebhookRole | None = later(None)
     serves: tuple[ObjectRef, ...] = later(())
+    template: ObjectRef | None = later(None)
+    """Of a Rollout: the object of its `workloadRef`."""
+    due_once: bool = later(False)
+    """Of a CronJob that is due in one cluster of the fleet."""
+    rewritten: str = later("")
+    """Says how the body departs from its manifest."""
 
 
 NO_TRAITS = Traits()

@@ -62,6 +62,8 @@ class RunKind(StrEnum):
     """A deposed writer has returned, and is stopped."""
     REJOIN = "rejoin"
     """A deposed writer becomes a copy."""
+    SUSPENSION = "suspension"
+    """A CronJob that shall be due in one cluster is suspended in a second one."""
 
     @cached_property
     def about_database(self) -> bool:

@@ -27,6 +27,7 @@ from failover.model.replicas import ReleasedWorkload, ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import Schedule, Window
 from failover.model.user import User
+from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT, WorkloadKind
 from failover.model.zones import DNSName, Zone
 
 TIER_DEFAULT = 5
@@ -276,11 +277,26 @@ class Fleet:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadRef:
-    """One scalable object in a cluster. `object_kind`: Deployment, StatefulSet or ReplicaSet."""
+    """One scalable object in a cluster. Kind, namespace and name identify it."""
 
     object_kind: str
     namespace: str
     name: str
+    custom: WorkloadKind | None = later(None, compare=False)
+    """Of a kind that is no workload by default."""
+
+    @property
+    def api(self) -> WorkloadKind:
+        return self.custom or DEFAULT_KINDS[self.object_kind]
+
+    @property
+    def is_rollout(self) -> bool:
+        return self.custom is None and self.object_kind == ROLLOUT
+
+    @property
+    def can_restart(self) -> bool:
+        """Whether we know how to make it replace its pods."""
+        return self.custom is None and self.object_kind != "ReplicaSet"
 
     def __str__(self) -> str:
         return f"{self.object_kind.lower()}/{self.namespace}/{self.name}"

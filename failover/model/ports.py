@@ -8,7 +8,15 @@ trustworthy answer came.
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
-from failover.model.changes import DatabaseChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import (
+    CronJobChange,
+    DatabaseChange,
+    ObjectChange,
+    RaiseFence,
+    RestartChange,
+    ScaleChange,
+)
+from failover.model.cron_jobs import CronJobState
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
 from failover.model.inventory import ClusterInventory, RightProblem, WorkloadState
 from failover.model.journal import Entry, JournalEntry
@@ -115,6 +123,14 @@ class Cluster(Protocol):
 
     async def restart(self, permit: Permit, change: RestartChange) -> None:
         """Set the annotation `RESTARTED_FOR` of the workload's template, and nothing else. Raises as `scale` does."""
+        ...
+
+    async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
+        """`with_jobs`: also counts Jobs that its status does not tell yet."""
+        ...
+
+    async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
+        """Set `status.lastScheduleTime` and `spec.suspend`, and nothing else. Raises as `scale` does."""
         ...
 
     async def compare_objects(

@@ -23,7 +23,7 @@ _NAMES = {
 """Fields that hold nothing but a name."""
 _PULLS, _SERVICE = "imagePullSecrets", "service"
 """Fields of a pod, and of an Ingress, that hold names in their own way."""
-_GROUPS = ("apps", "batch", "networking.k8s.io")
+_GROUPS = ("apps", "batch", "networking.k8s.io", "argoproj.io")
 """API groups whose objects name others in these fields."""
 
 

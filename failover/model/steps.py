@@ -5,6 +5,7 @@ from enum import StrEnum
 from typing import ClassVar, TypeAlias, TypeGuard, assert_never
 
 from failover.model.codec import later
+from failover.model.cron_jobs import CronJobStep, WaitCronJobStep
 from failover.model.database_steps import DatabaseStep, RestartStep, WaitDatabaseStep, WaitServedStep
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
 from failover.model.objects import ObjectAction, ObjectRef
@@ -195,16 +196,26 @@ class DryRunStep:
 
 
 # The table of steps. The step machine and `may_go` treat a step by the row that it stands in.
-ChangeStep: TypeAlias = ScaleStep | ChangeRecordsStep | ObjectStep | DatabaseStep | RestartStep
+ChangeStep: TypeAlias = ScaleStep | ChangeRecordsStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep
 """Steps that change something outside: permitted, journaled, sent, and read back after a crash."""
 ConditionStep: TypeAlias = (
-    WaitReadyStep | ProveGoneStep | WaitObjectStep | DryRunStep | WaitDatabaseStep | WaitServedStep
+    WaitReadyStep
+    | ProveGoneStep
+    | WaitObjectStep
+    | DryRunStep
+    | WaitDatabaseStep
+    | WaitServedStep
+    | WaitCronJobStep
 )
 """Steps that wait until a condition holds, for `deadline_s` at most."""
 Step: TypeAlias = ChangeStep | ConditionStep | WaitStep
 WriterMoveStep: TypeAlias = DatabaseStep | WaitDatabaseStep | RestartStep | WaitServedStep
 """Steps of any row that belong to the move of a database's writer."""
-ClusterStep: TypeAlias = ScaleStep | ProveGoneStep | ObjectStep | WaitObjectStep | DryRunStep | WriterMoveStep
+CronJobMoveStep: TypeAlias = CronJobStep | WaitCronJobStep
+"""Steps of any row that belong to the move of a CronJob."""
+ClusterStep: TypeAlias = (
+    ScaleStep | ProveGoneStep | ObjectStep | WaitObjectStep | DryRunStep | WriterMoveStep | CronJobMoveStep
+)
 """Steps of any row that need the API server of one `cluster`."""
 
 
@@ -217,7 +228,7 @@ def target_of(step: Step) -> str:
 
 def worker_of(step: Step) -> str:
     """Who carries a step out. A cluster has one worker for its replicas and one for its other objects, a zone one for each
-    application, each step of a writer's move its own, and all else that waits has one.
+    application, each step of a writer's or a CronJob's move its own, and all else that waits has one.
     """
     if isinstance(step, ScaleStep):
         return f"cluster/{step.cluster}"
@@ -225,7 +236,7 @@ def worker_of(step: Step) -> str:
         return f"objects/{step.cluster}"
     if isinstance(step, ChangeRecordsStep):
         return f"zone/{step.zone}/{step.application}"
-    if isinstance(step, WriterMoveStep):
+    if isinstance(step, WriterMoveStep | CronJobMoveStep):
         return f"step/{step.id}"
     if isinstance(step, ConditionStep | WaitStep):
         return "wait/all"

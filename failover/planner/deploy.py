@@ -33,6 +33,7 @@ from failover.planner.objects.object_steps import (
     in_order,
     leads,
 )
+from failover.planner.objects.other_autoscalers import LEFTOVER, kept_by_autoscalers
 from failover.planner.objects.replica_steps import grow_steps, shrink_steps, wait_for_grown, watched_in
 from failover.planner.objects.residents import after_their_replicas
 from failover.planner.objects.rollout import (
@@ -92,6 +93,7 @@ def _part(
     divisions: Sequence[Division],
     holds: Holds,
 ) -> ApplicationSteps:
+    divisions, sized = kept_by_autoscalers(fleet, application, divisions, readings)
     serving = {name for item in divisions for name in item.serving}
     readable = [name for name, reading in readings.items() if reading.taken_mono is not None]
     open_ = [name for name in readable if name not in holds] or readable
@@ -122,7 +124,8 @@ def _part(
     wanted_more = added + sum(item.unplaced for item in divisions)
     if added < wanted_more:
         notes.append(f"{wanted_more - added} of {wanted_more} new replicas have no place yet")
-    notes += notes_of(fleet, application, divisions)
+    notes += (*notes_of(fleet, application, divisions), *_rewritten(release, rows))
+    notes += (refusal.sentence for refusal in sized)
     part = ApplicationPlan(
         application=application.name,
         mode=application.mode,
@@ -138,7 +141,10 @@ def _part(
         capacity_after=sum(sum(item.after.values()) for item in divisions),
         objects=tuple(rows),
         release=release.version,
-        held_back=tuple(refusal for _, refusal in sorted(holds.items())),
+        held_back=(
+            *(refusal for _, refusal in sorted(holds.items())),
+            *(one for one in sized if one.code == LEFTOVER),
+        ),
     )
     return ApplicationSteps(plan=part, steps=steps)
 
@@ -246,6 +252,14 @@ def _awaited(waits: Sequence[WaitReadyStep], failing: Sequence[ClusterName]) -> 
         yield f"the deploy ends once the rollout of {some(sorted(refs), 3)} is complete in {where}"
     if failing:
         yield f"the deploy does not wait for the rollout in {some(failing)}, where no client is served"
+
+
+def _rewritten(release: Release, rows: Sequence[ObjectRow]) -> Iterator[str]:
+    """Says where an applied object departs from its manifest."""
+    applied = {row.object for row in rows if row.applied}
+    for item in next(iter(release.clusters.values()), ()):
+        if item.traits.rewritten and item.ref in applied:
+            yield f"{item.ref}: {item.traits.rewritten}"
 
 
 def _of_replacements(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[str]:

@@ -15,7 +15,7 @@ def blast_radius(plan: Plan, policy: Policy) -> tuple[str, ...]:
     """How much the plan touches: clusters, regions, applications, replicas and DNS names."""
     if plan.run_kind.about_applications:
         return _removed(plan) if plan.run_kind.removes_objects else _deployed(plan)
-    if plan.run_kind.about_database:
+    if plan.run_kind.about_database or plan.run_kind is RunKind.SUSPENSION:
         return _deployed(plan)
     entries = {entry.name: entry for entry in policy.fleet.clusters}
     sources = [entries[name] for name in plan.sources if name in entries]

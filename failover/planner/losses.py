@@ -269,6 +269,9 @@ def candidates(
             remedy = why or "the object does not exist there; create it with 0 replicas"
             notes[f"{rule.cluster} cannot take {workload.ref}: {remedy}"] = None
             continue
+        if state.unscalable:
+            notes[f"{rule.cluster} cannot take {workload.ref}: {state.unscalable}"] = None
+            continue
         turn = preference(fleet, rule.cluster) + further.get(rule.cluster, 0)
         if moves_away and _was_emptied(fleet, application, rule.cluster, state):
             turn += len(workload.placement) + 3  # beyond any reserve's turn plus the worst `preference`

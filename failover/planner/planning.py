@@ -12,6 +12,7 @@ from failover.model.reasons import Refusal
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.verdict import VerdictKind
+from failover.planner.cron_jobs import with_cron_jobs
 from failover.planner.databases.deciding import situations_of
 from failover.planner.databases.deposed import plan_rejoin
 from failover.planner.databases.parts import with_databases
@@ -385,6 +386,7 @@ def _assemble(
     refusals: tuple[Refusal, ...],
 ) -> Plan:
     request = fleet.request
+    parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
     steps = renumber_shed_steps(step for part in parts for step in part.steps)
     steps = in_order(steps) if any(part.plan.database for part in parts) else steps
     named = fleet.sources.union(cluster for application in concerned for cluster in application.clusters)

@@ -8,7 +8,7 @@ person, and a loss that too few vantages would see starts no run. A domain with 
 run more than is known, so its loss never counts as survived.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations
 
@@ -178,6 +178,7 @@ def _with_names(
     lost = {entry.name for domain in outcome.domains for entry in fleet.policy.fleet.clusters_in(domain)}
     whole = any(domain.kind in (DomainKind.PROVIDER, DomainKind.REGION) for domain in outcome.domains)
     names = (*unmoved_names(fleet, lost, whole_region=whole), *left_undone(fleet.policy, controllers, lost))
+    names += tuple(_unsized(fleet, lost))
     databases = tuple(lost_writers(fleet, lost))
     if not names and not databases:
         return outcome
@@ -192,6 +193,23 @@ def _with_names(
         broken=tuple(name for name in promised if name in broken),
         unshown=tuple(name for name in promised if name in unshown),
     )
+
+
+def _unsized(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
+    """Workloads with replicas there of which nothing tells how much room they need."""
+    for application in fleet.policy.applications:
+        for one in (
+            one for one in application.workloads if one.requests is None and one.ref.api.group != "apps"
+        ):
+            states = {
+                rule.cluster: state for rule in one.placement if (state := fleet.state(rule.cluster, one.ref))
+            }
+            others = [state for name, state in states.items() if name not in lost]
+            if any(states[name].wanted for name in states.keys() & lost) and not all(
+                state.sized for state in others
+            ):
+                sentence = f"it is unknown how much room {one.ref} needs: give it `requests` in the policy"
+                yield UnmovedName(application=application.name, sentence=sentence, certain=False)
 
 
 def _with_new_nodes(

@@ -75,8 +75,17 @@ class SpreadDocument(Document):
 class WorkloadDocument(Document):
     """One workload, or several alike."""
 
-    kind: Literal["Deployment", "StatefulSet", "ReplicaSet"] = Field(
-        "Deployment", description="Kind of the Kubernetes object."
+    kind: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9]{0,62}$")] = Field(
+        "Deployment",
+        description="`Deployment`, `StatefulSet`, `ReplicaSet`, Argo's `Rollout`, or with `apiVersion` any kind that has a "
+        "`scale` subresource.",
+    )
+    api_version: Annotated[str, Field(pattern=r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$")] | None = Field(
+        None, description="Of another kind, required: such as `apps.kruise.io/v1alpha1`."
+    )
+    plural: Name | None = Field(None, description="Of another kind: its resource. Default: guessed from `kind`.")
+    replicas_field: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9]*$")] = Field(
+        "replicas", description="Of another kind: the key of its `spec` that its `scale` subresource sets."
     )
     namespace: Name = Field(description="Namespace of the object.")
     name: Name | None = Field(None, description="Name of the object. `name` or `names` is required.")
@@ -237,7 +246,7 @@ class ApplicationSpec(Document):
     jobs: Literal["each", "once"] | dict[Line, Literal["each", "once"]] | None = Field(
         None,
         description="Required if `manifests` hold Jobs: `each` runs them in every cluster, `once` in one cluster of the fleet. "
-        'A mapping says it for each Job by name, and `"*"` for the others.',
+        'The same holds for CronJobs. A mapping says it for each by name, and `"*"` for the others.',
     )
     together: bool | None = Field(
         None,
@@ -259,7 +268,7 @@ class ApplicationSpec(Document):
     )
     workloads: list[WorkloadDocument] = Field(
         [],
-        description="Deployments, StatefulSets and ReplicaSets that exist in the clusters, and where their replicas may run. For a "
+        description="Workloads that exist in the clusters, and where their replicas may run. For a "
         "workload of `manifests`, these rules replace `placement`.",
     )
     dns: list[DNSDocument] = Field([], description="Its DNS names.")
@@ -312,7 +321,7 @@ def workloads_alike(
 ) -> WorkloadDocument:
     """An entry of `workloads` as it would stand in the file. `placement`: checked already."""
     return WorkloadDocument.model_construct(
-        kind=kind,  # type: ignore[arg-type]
+        kind=kind,
         namespace=namespace,
         names=names,
         placement=placement,

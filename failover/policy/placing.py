@@ -15,6 +15,7 @@ from failover.model.policy import (
     Writers,
 )
 from failover.model.replicas import ReplicaMode
+from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind, guessed_plural
 from failover.model.resources import Resources
 from failover.model.schedule import Window
 from failover.policy.documents import PlacementDocument, WindowDocument, WorkloadDocument
@@ -80,11 +81,10 @@ def workloads_of(index: FleetIndex, document: WorkloadDocument) -> list[Workload
     """One workload for each name."""
     each = document.replicas == "each"
     default = Writers.SINGLE if document.kind == "StatefulSet" and not each else Writers.MANY
-    names = [*([document.name] if document.name else []), *document.names]
     rules = placed_of(index, document).rules
     return [
         Workload(
-            ref=WorkloadRef(object_kind=document.kind, namespace=document.namespace, name=name),
+            ref=ref,
             placement=rules,
             writers=Writers(document.writers) if document.writers else default,
             writers_said=document.writers is not None or each or runs_in_many(document, rules),
@@ -103,7 +103,27 @@ def workloads_of(index: FleetIndex, document: WorkloadDocument) -> list[Workload
             strategy=Strategy(document.strategy),
             standby=document.standby,
         )
-        for name in names
+        for ref in refs_of(document)
+    ]
+
+
+def refs_of(document: WorkloadDocument) -> list[WorkloadRef]:
+    """The workloads that an entry names."""
+    group, _, version = (document.api_version or "").partition("/")
+    usual = DEFAULT_KINDS.get(document.kind)
+    custom = WorkloadKind(
+        group=group,
+        version=version,
+        plural=document.plural or guessed_plural(document.kind),
+        field=document.replicas_field,
+    )
+    is_usual = usual is not None and group in ("", usual.group)
+    return [
+        WorkloadRef(
+            object_kind=document.kind, namespace=document.namespace, name=name, custom=None if is_usual else custom
+        )
+        for name in (document.name, *document.names)
+        if name
     ]
 
 

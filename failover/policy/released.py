@@ -6,7 +6,7 @@ An incident moves what was deployed, whatever lies in the folder now and whether
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from failover.model.objects import Release, WantedObject
+from failover.model.objects import Release, Traits, WantedObject
 from failover.model.policy import Application, Policy, Workload, WorkloadRef, Writers
 from failover.model.replicas import ReleasedWorkload, ReplicaMode
 
@@ -53,11 +53,15 @@ def _unnamed(application: Application, ref: WorkloadRef) -> Workload:
     )
 
 
+def default_mode(replicas: int | None, traits: Traits, *, several: bool) -> ReplicaMode:
+    """`several`: its manifests have other workloads too."""
+    return ReplicaMode.EACH if traits.replicas_left_out or (several and replicas == 1) else ReplicaMode.DIVIDED
+
+
 def _released(item: WantedObject, *, several: bool) -> ReleasedWorkload:
-    each = item.traits.replicas_left_out or (several and item.replicas == 1)
     return ReleasedWorkload(
         replicas=item.replicas,
-        mode=ReplicaMode.EACH if each else ReplicaMode.DIVIDED,
+        mode=default_mode(item.replicas, item.traits, several=several),
         single_writer=item.traits.single_writer,
         selected=item.traits.selected,
         resident=item.traits.webhook is not None,

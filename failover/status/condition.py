@@ -120,7 +120,7 @@ DIFFERENCES = (
         "rollout-stopped",
     ),
     *("too-few-replicas", "surplus-replicas", "misplaced-replicas", "stuck-replicas"),
-    *("torn", "owed", "unprobed-address"),
+    *("torn", "owed", "unprobed-address", "cron-job"),
 )
 KINDS = {
     "no-controller": Kind("controller-dead", "leader.lost"),

@@ -9,6 +9,7 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, workload
 from failover.cli.views.objects import object_changes
 
+from failover.model.inventory import autoscaler_text, limit_fields
 Row = dict[str, Any]
 
 
@@ -135,12 +136,13 @@ def _autoscalers(application: str, steps: list[Row]) -> Iterator[str]:
     """Changed limits of autoscalers: a failback sets them back."""
     for step in steps:
         if step["application"] == application and step.get("field") == "autoscaler-min":
-            name = f"horizontalpodautoscaler/{step['workload']['namespace']}/{step['autoscaler']}"
-            limits = f"minReplicas {step['before']} -> {step['after']}"
+            name = autoscaler_text(step["workload"]["namespace"], step["autoscaler"])
+            least, most = limit_fields(step["autoscaler"])
+            limits = f"{least} {step['before']} -> {step['after']}"
             if step["autoscaler_max"] is not None:
                 before = step.get("autoscaler_max_before")
                 limits += (
-                    f", maxReplicas {f'{before} -> ' if before is not None else ''}{step['autoscaler_max']}"
+                    f", {most} {f'{before} -> ' if before is not None else ''}{step['autoscaler_max']}"
                 )
             yield f"~ {step['cluster']} {name}: {limits}"
 

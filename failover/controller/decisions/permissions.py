@@ -24,6 +24,7 @@ RESPONDERS_KINDS = frozenset(
         RunKind.SYNC,
         RunKind.SWITCH,
         RunKind.FENCING,
+        RunKind.SUSPENSION,
     }
 )
 """They move what was deployed. Every other kind of run needs an admin."""

@@ -18,6 +18,7 @@ from failover.execution.runs.step_gate import may_begin
 from failover.execution.runs.step_machine import back_off
 from failover.model.changes import (
     Change,
+    CronJobChange,
     DatabaseChange,
     EffectResult,
     Intent,
@@ -253,6 +254,8 @@ def _before(intent: Intent) -> str:
             )
         case DatabaseChange():
             return f"position={change.position}" if change.position is not None else ""
+        case CronJobChange():
+            return "due" if change.suspend else "suspended"
         case RaiseFence() | RestartChange():
             return ""
         case _:

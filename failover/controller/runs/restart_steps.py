@@ -117,5 +117,6 @@ class RestartSteps:
 
 
 def _is_new(state: WorkloadState) -> bool:
-    updated = state.wanted if state.updated is None else state.updated
-    return state.settled and state.ready >= state.wanted <= updated and state.pods <= state.wanted
+    if state.updated is None:  # a Rollout says by `settled` that it has restarted
+        return state.settled and state.ready >= state.wanted
+    return state.settled and state.ready >= state.wanted <= state.updated and state.pods <= state.wanted

@@ -81,7 +81,7 @@ class RolloutWaits:
         states = {
             (*place, found.detail)
             for place, found in open_.items()
-            if place[1].group == "apps" and found is not UNREAD
+            if (place[1].group == "apps" or place[1].workload) and found is not UNREAD
         }
         if not states <= course.states:
             course.moved_at, course.states = now, course.states | states

@@ -9,6 +9,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any, assert_never
 
+from failover.controller.runs.cron_job_steps import CronJobSteps
 from failover.controller.runs.object_steps import ObjectSteps
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.ready_replicas import ReadinessReader
@@ -34,6 +35,7 @@ from failover.execution.runs.step_machine import (
     next_actions,
 )
 from failover.execution.runs.stopped_writers import with_restarts
+from failover.model.cron_jobs import CronJobStep, WaitCronJobStep
 from failover.model.database_steps import DatabaseStep, RestartStep, WaitDatabaseStep
 from failover.model.errors import StoreError
 from failover.model.ids import RunId
@@ -75,6 +77,7 @@ class Runner:
         self._waiting = WaitingSteps(context, reader)
         self._roles, self._role_waits = RoleSteps(context, fences), RoleWaits(context)
         self._restarts = RestartSteps(context, reader, fences, definitions)
+        self._cron_jobs = CronJobSteps(context, fences)
         self._drivers: dict[RunId, asyncio.Task[None]] = {}
         self._workers: dict[tuple[RunId, str], asyncio.Task[None]] = {}
 
@@ -205,6 +208,10 @@ class Runner:
         step = actions[0].step
         if isinstance(step, WriterMoveStep):
             return self._of_writer_move(run, step)
+        if isinstance(step, CronJobStep):
+            return self._cron_jobs.change(run, step)
+        if isinstance(step, WaitCronJobStep):
+            return self._cron_jobs.observe(run, step)
         if isinstance(step, ConditionStep):
             return self._waiting.observe(run, [action for action in actions if isinstance(action, Observe)])
         if isinstance(step, ScaleStep):

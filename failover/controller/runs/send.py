@@ -6,6 +6,7 @@ from typing import assert_never
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.model.changes import (
+    CronJobChange,
     DatabaseChange,
     EffectResult,
     Intent,
@@ -62,6 +63,8 @@ async def send(context: Context, intent: Intent, permit: Permit) -> Effect:
                 return await _send_role(context, permit, change)
             case RestartChange():
                 return await _send_restart(context, permit, change)
+            case CronJobChange():
+                return await _send_cron_job(context, permit, change)
             case _:
                 assert_never(change)
     except TargetError as error:
@@ -98,6 +101,15 @@ async def _send_restart(context: Context, permit: Permit, change: RestartChange)
     context.changes.note(change.cluster, context.now().mono)
     await cluster.restart(permit, change)
     return Effect(result=EffectResult.APPLIED, after=f"restarted for {change.mark}")
+
+
+async def _send_cron_job(context: Context, permit: Permit, change: CronJobChange) -> Effect:
+    if (cluster := context.ports.clusters.get(change.cluster)) is None:
+        return _not_open(change.cluster)
+    context.changes.note(change.cluster, context.now().mono)
+    context.observed.note_cron_job(change.cluster, await cluster.set_cron_job(permit, change))
+    since = f" after {change.last_schedule:%Y-%m-%d %H:%M} UTC" if change.last_schedule else ""
+    return Effect(result=EffectResult.APPLIED, after="suspended" if change.suspend else f"due{since}")
 
 
 async def _send_records(context: Context, permit: Permit, change: RecordsChange) -> Effect:

@@ -8,6 +8,7 @@ from failover.execution.runs.step_gate import wait_began
 from failover.model.journal import Run, StepProgress, StepState
 from failover.model.steps import (
     ChangeRecordsStep,
+    CronJobMoveStep,
     DryRunStep,
     ObjectStep,
     ProveGoneStep,
@@ -35,7 +36,7 @@ def describe_step(
     """What a step does or waits for. Times are absolute."""
     if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
         yield f"{step.application}: {step.reason}"
-    elif isinstance(step, WriterMoveStep):
+    elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
     elif isinstance(step, DryRunStep):
         yield f"{step.application}: tries its objects in {step.cluster}: {step.reason}"

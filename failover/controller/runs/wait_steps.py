@@ -28,6 +28,7 @@ from failover.model.reasons import Refusal
 from failover.model.steps import (
     ChangeRecordsStep,
     ConditionStep,
+    CronJobMoveStep,
     DryRunStep,
     ProveGoneStep,
     ScaleStep,
@@ -102,7 +103,7 @@ class WaitingSteps:
                 event = self._stopped(run, step, since)
             elif isinstance(step, WaitObjectStep):
                 event = self._objects.check(run, step)
-            elif isinstance(step, ChangeRecordsStep | WriterMoveStep):
+            elif isinstance(step, ChangeRecordsStep | WriterMoveStep | CronJobMoveStep):
                 continue  # it has a worker of its own
             else:
                 assert_never(step)

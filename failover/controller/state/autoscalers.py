@@ -9,17 +9,19 @@ from typing import Any
 
 from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
+from failover.kube import scaled_objects as keda
+from failover.kube.scaled_objects import limits_in
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef
 from failover.model.resting import Place, RestingRecord, RestingRecords
 
-AUTOSCALER = ("autoscaling", "HorizontalPodAutoscaler")
+AUTOSCALERS = (("autoscaling", "HorizontalPodAutoscaler"), (keda.GROUP, keda.KIND))
 
 
 def held_minimum(records: RestingRecords, cluster: ClusterName, ref: ObjectRef, body: str | None) -> int:
     """The replicas that failovers need of this autoscaler's workload in a cluster; 0 if none does, and for other kinds."""
-    if (ref.group, ref.kind) != AUTOSCALER or body is None:
+    if (ref.group, ref.kind) not in AUTOSCALERS or body is None:
         return 0
     record = records.get(_workload(ref, _spec(body)), {}).get(cluster)
     return _raised_to(record) if record is not None else 0
@@ -49,11 +51,10 @@ def deployed_limits(
     found = {}
     for cluster in {cluster for cluster, _ in places}:
         for ref, row in ledger.owned.get(cluster, {}).items():
-            if (ref.group, ref.kind) == AUTOSCALER and (body := releases.body(row.digest)) is not None:
+            if (ref.group, ref.kind) in AUTOSCALERS and (body := releases.body(row.digest)) is not None:
                 spec = _spec(body)
-                least = 1 if spec.get("minReplicas") is None else spec["minReplicas"]
                 if (place := (cluster, _workload(ref, spec))) in places:
-                    found[place] = (least, spec["maxReplicas"])
+                    found[place] = limits_in(ref.kind, spec)
     return found
 
 
@@ -62,6 +63,5 @@ def _spec(body: str) -> dict[str, Any]:
 
 
 def _workload(ref: ObjectRef, spec: Mapping[str, Any]) -> WorkloadRef:
-    target = spec.get("scaleTargetRef")
-    kind, name = (target.get("kind"), target.get("name")) if isinstance(target, dict) else ("", "")
-    return WorkloadRef(object_kind=str(kind), namespace=ref.namespace, name=str(name))
+    kind, name = keda.target_of({"spec": spec})
+    return WorkloadRef(object_kind=kind, namespace=ref.namespace, name=name)

@@ -20,7 +20,7 @@ from failover.controller.state.operator_state import PEOPLE_KEY, People
 from failover.controller.state.releases import Releases
 from failover.controller.state.run_history import RunHistory
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
-from failover.controller.state.versions import LiveDigests, OtherVersions, other_versions
+from failover.controller.state.versions import LiveDigests, OtherVersions, other_versions, unpromoted
 from failover.execution.guards.guard_context import NO_READING, GuardContext, ReadinessReading
 from failover.execution.guards.velocity import room
 from failover.execution.runs.external_changes import with_later_scales
@@ -105,6 +105,7 @@ class Context:
 
     def __post_init__(self) -> None:
         self.observed.on_inventory = self.note_demand
+        self.observed.once_cron_jobs = lambda cluster: self.releases.once_cron_jobs(cluster)
         self.databases = DatabaseWatch(
             self.ports, lambda: self.policy, lambda: self.journal.writers, self.report_defect
         )
@@ -337,6 +338,7 @@ class Context:
     def note_demand(self, policy: Policy) -> None:
         """Count the replicas that clients need by the latest inventories."""
         self.demand.note(policy, self.observed.inventories, self.history.moves, self.now())
+        self.releases.unpromoted = unpromoted(policy, self.observed.inventories)
 
     def snapshot(self, judgement: Judgement | None = None) -> Snapshot:
         """Everything that the planner needs, frozen."""

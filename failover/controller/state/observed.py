@@ -7,18 +7,21 @@ A reading that fails leaves the last one in place, with its age (I1).
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeVar
 
 from failover.controller.ports import Ports
+from failover.controller.state.cron_jobs import with_cron_jobs
 from failover.controller.state.fallbacks import Fallbacks
 from failover.controller.state.zone_health import ZoneHealth
 from failover.dnszones.rate_budget import urgently
+from failover.model.cron_jobs import CronJobState
 from failover.model.dns_names import absolute_name
 from failover.model.errors import LocalFault, Rejected, TargetError
 from failover.model.ids import ApplicationName, ClusterName, Subject, ZoneName
 from failover.model.inventory import ClusterInventory, WorkloadState
+from failover.model.objects import ObjectRef
 from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, Proofs
@@ -109,6 +112,7 @@ class ObservedFleet:
         self.on_zone: Callable[[], None] = lambda: None
         self.on_server: Callable[[ZoneName, ServerAnswer], None] = lambda zone, answer: None
         self.owned_names: Callable[[], Iterable[OwnedName]] = frozenset
+        self.once_cron_jobs: Callable[[ClusterName], Iterable[ObjectRef]] = lambda cluster: ()
         self.on_lost_changes: Callable[[str], None] = lambda sentence: None
         self.on_defect: Callable[[Exception], None] = lambda error: None
         self.after_refresh: Callable[[Policy, Sequence[ClusterName]], Awaitable[None]] | None = None
@@ -205,6 +209,7 @@ class ObservedFleet:
         began = self._ports.clock.now().mono
         try:
             seen = await cluster.inventory(workloads_at(policy, name), not_before=began if anew else NEVER)
+            seen = await with_cron_jobs(cluster, seen, self.once_cron_jobs(name))
         except TargetError as error:
             ended = self._ports.clock.now().mono
             if ended - began >= SILENT_AFTER_S:
@@ -400,6 +405,16 @@ class ObservedFleet:
         with suppress(TimeoutError):
             async with asyncio.timeout(within_s):
                 await self.refresh(policy, behind, ())
+
+    def cron_job(self, cluster: ClusterName, ref: ObjectRef) -> CronJobState | None:
+        """As last read; None if it never was."""
+        seen = self.inventories.get(cluster)
+        return seen.cron_job(ref) if seen is not None else None
+
+    def note_cron_job(self, cluster: ClusterName, state: CronJobState) -> None:
+        if (seen := self.inventories.get(cluster)) is not None and seen.cron_job(state.ref) != state:
+            others = (one for one in seen.cron_jobs if one.ref != state.ref)
+            self.inventories[cluster] = replace(seen, cron_jobs=(*others, state))
 
     def note_workloads(self, cluster: ClusterName, states: Sequence[WorkloadState]) -> None:
         """Update the inventory with newer states of some workloads."""

@@ -17,7 +17,7 @@ from failover.controller.state.past_deploys import PastDeploy, after_deploy
 from failover.model.codec import digest, from_newer, keeping_unknown, later
 from failover.model.errors import Conflict
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.objects import Manifest, Manifests, Release, WantedObject
+from failover.model.objects import Manifest, Manifests, ObjectRef, Release, WantedObject
 from failover.model.policy import Application
 from failover.model.ports import Store
 from failover.model.reasons import Problem
@@ -74,6 +74,8 @@ class Releases:
     deletions: Deletions = field(default_factory=Deletions)
     failed: frozenset[tuple[ApplicationName, str]] = frozenset()
     """Versions that people have deployed, and whose rollout has not succeeded."""
+    unpromoted: Mapping[ApplicationName, frozenset[ClusterName]] = field(default_factory=dict)
+    """Applications with a Rollout that is not fully promoted, each with the clusters that lack it."""
     _bodies: dict[str, str] = field(default_factory=dict)
     _secret: set[str] = field(default_factory=set)
     _offered: dict[str, str] = field(default_factory=dict)
@@ -145,7 +147,7 @@ class Releases:
     ) -> Deployed:
         """What a deploy of this version leaves to remember, to be saved before the first change. `owed`: see `Deployed`.
 
-        An unproven version is no target for a rollback.
+        A version that is unproven, or was never fully promoted, is no target for a rollback.
         """
         before = self.deployed.get(release.application)
         past = after_deploy(
@@ -155,6 +157,7 @@ class Releases:
         if before is not None:
             replaced = (release.application, before.release.version)
             new = before.release.version != release.version and replaced not in self.failed
+            new = new and (release.application not in self.unpromoted or before.previous is None)
             previous = before.release if new else before.previous
         if previous is not None and sum(map(len, previous.clusters.values())) > PREVIOUS_MAX:
             previous = None
@@ -183,8 +186,34 @@ class Releases:
     def in_force(self) -> tuple[Release, ...]:
         """The intended versions, also for clusters that joined since: an incident may need them."""
         return tuple(
-            _with_new_clusters(release, self.wanted.get(name)) for name, release in self.intended().items()
+            self._with_promoted(_with_new_clusters(release, self.wanted.get(name)))
+            for name, release in self.intended().items()
         )
+
+    def _with_promoted(self, release: Release) -> Release:
+        """A new Rollout skips its steps. So a cluster that lacks it gets the last version that was fully promoted."""
+        lacking, before = (
+            self.unpromoted.get(release.application),
+            self.deployed[release.application].previous,
+        )
+        if not lacking or before is None or before.version == release.version:
+            return release
+        usual = next(iter(before.clusters.values()))
+        clusters = {
+            name: _as_before(items, before.clusters.get(name, usual)) if name in lacking else items
+            for name, items in release.clusters.items()
+        }
+        return replace(release, clusters=clusters)
+
+    def once_cron_jobs(self, cluster: ClusterName) -> list[ObjectRef]:
+        """The CronJobs that are due in one cluster, by any version that this cluster has or may get."""
+        releases = (
+            *self.wanted.values(),
+            *self.intended().values(),
+            *(one.release for one in self.not_deleted().values()),
+        )
+        lists = (release.clusters.get(cluster, ()) for release in releases)
+        return list(dict.fromkeys(item.ref for items in lists for item in items if item.traits.due_once))
 
     def meant(self, deploying: Collection[ApplicationName] = ()) -> tuple[Release, ...]:
         """The release that describes each application: the intended one, the one that it is `deploying`, or else that of its manifests."""
@@ -254,6 +283,17 @@ def _with_new_clusters(deployed: Release, wanted: Release | None) -> Release:
         for name in new
     }
     return replace(deployed, clusters={**deployed.clusters, **more})
+
+
+def _as_before(items: tuple[WantedObject, ...], before: tuple[WantedObject, ...]) -> tuple[WantedObject, ...]:
+    """The earlier objects, with the workloads and replicas of the later ones."""
+    later_ = {item.ref: item for item in items}
+    kept = {
+        item.ref: replace(item, replicas=later_[item.ref].replicas) if item.ref.workload else item
+        for item in before
+        if item.ref in later_ or item.ref.workload is None
+    }
+    return tuple(sorted((later_ | kept).values(), key=lambda item: item.ref.rank))
 
 
 def _digests_of(release: Release) -> set[str]:

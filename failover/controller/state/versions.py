@@ -9,7 +9,9 @@ from dataclasses import replace
 from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import ClusterInventory
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release, WantedObject
+from failover.model.policy import Policy
 from failover.model.snapshot import OtherVersion
 
 OtherVersions = Mapping[tuple[ClusterName, ApplicationName], OtherVersion]
@@ -62,6 +64,24 @@ def other_versions(
                         item.ref for item in items if item.ref in refs and _is_unknown(item, releases, ledger)
                     ),
                 )
+    return found
+
+
+def unpromoted(
+    policy: Policy, inventories: Mapping[ClusterName, ClusterInventory]
+) -> dict[ApplicationName, frozenset[ClusterName]]:
+    """See `Releases.unpromoted`. A Rollout without replicas passes or keeps its steps whatever the version is worth."""
+    found = {}
+    for application in policy.applications:
+        states = [
+            (name, state)
+            for one in application.workloads
+            if one.ref.is_rollout
+            for name, seen in inventories.items()
+            if (state := seen.workload(one.ref)) is not None
+        ]
+        if any(state.unpromoted and state.wanted for _, state in states):
+            found[application.name] = frozenset(name for name, state in states if not state.exists)
     return found
 
 

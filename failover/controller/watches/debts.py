@@ -148,6 +148,8 @@ def _by_hand(context: Context, deployed: Deployed, cluster: ClusterName, uid: st
     wanted = context.releases.wanted.get(application)
     if cluster in observed.identity_mismatches or (uid and observed.identities.get(cluster, uid) != uid):
         return f"the cluster's identity has changed since the deploy; `failover deploy {application}` brings them"
+    if cluster in context.releases.unpromoted.get(application, ()):
+        return "its Rollout is not fully promoted in the other clusters, and a new one would skip its steps"
     if application in context.releases.unrendered:
         return ""
     if wanted is None:

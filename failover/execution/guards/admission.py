@@ -112,8 +112,8 @@ def _always(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def blockers_of(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """An owed fence rests on the journal and on the member's own answer, and on no vote: only a pause stops it."""
-    owed = plan.run_kind is RunKind.FENCING
+    """An owed fence or suspension rests on its target's own answer, and on no vote: only a pause stops it."""
+    owed = plan.run_kind in (RunKind.FENCING, RunKind.SUSPENSION)
     return (one for one in automation_blockers(situation) if not owed or one.code == "paused")
 
 

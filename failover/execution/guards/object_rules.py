@@ -6,7 +6,7 @@ from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.execution.guards.scale_rules import control_plane
-from failover.model.changes import ObjectChange, ScaleChange
+from failover.model.changes import CronJobChange, ObjectChange, ScaleChange
 from failover.model.deletion import holds_data, outlasts_others
 from failover.model.ids import ClusterName
 from failover.model.journal import Run
@@ -35,6 +35,15 @@ def object_refusals(change: ObjectChange, run: Run, situation: GuardContext) -> 
             f"fields of {change.object} in {change.cluster} belong to another manager",
             application=change.application,
         )
+
+
+def cron_job_refusals(change: CronJobChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+    """A suspension waits for no verdict: the CronJob has just answered."""
+    if not change.suspend:
+        yield from control_plane(change.cluster, run, situation)
+    if change.object not in situation.owned_objects.get(change.cluster, {}):
+        sentence = f"{change.object} in {change.cluster} was not created by failover: `failover deploy --adopt` adopts it"
+        yield refuse("not-ours", sentence)
 
 
 def _is_ours(change: ObjectChange, situation: GuardContext) -> bool:

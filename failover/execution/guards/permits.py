@@ -10,13 +10,14 @@ from failover.execution.guards.admission import blockers_of, is_automatic, overr
 from failover.execution.guards.database_rules import database_refusals
 from failover.execution.guards.evidence import source_verdicts, stale_evidence, still_failing
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.object_rules import absence_refusal, object_refusals
+from failover.execution.guards.object_rules import absence_refusal, cron_job_refusals, object_refusals
 from failover.execution.guards.record_rules import record_refusals
 from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.scale_rules import control_plane, scale_refusals
 from failover.execution.guards.velocity import room
 from failover.execution.runs.step_gate import WAITING, may_begin
 from failover.model.changes import (
+    CronJobChange,
     DatabaseChange,
     Intent,
     ObjectChange,
@@ -25,6 +26,7 @@ from failover.model.changes import (
     RestartChange,
     ScaleChange,
 )
+from failover.model.cron_jobs import CronJobStep
 from failover.model.database_steps import DatabaseStep, RestartStep
 from failover.model.ids import Epoch, IntentId
 from failover.model.journal import Run, RunState, StepState
@@ -127,16 +129,24 @@ def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Ref
         case DatabaseChange():
             if isinstance(step := run.plan.by_id.get(intent.step), DatabaseStep):
                 yield from database_refusals(change, step, run, situation)
-        case RaiseFence() if _changes_a_role(run, change.cluster):
-            pass  # the member has just answered there, and a fence waits for no verdict
+        case CronJobChange():
+            yield from cron_job_refusals(change, run, situation)
+        case RaiseFence() if _waits_for_no_verdict(run, change.cluster):
+            pass
         case RaiseFence() | RestartChange():
             yield from control_plane(change.cluster, run, situation)
         case _:
             assert_never(change)
 
 
-def _changes_a_role(run: Run, cluster: str) -> bool:
-    return any(isinstance(step, DatabaseStep) and step.cluster == cluster for step in run.plan.steps)
+def _waits_for_no_verdict(run: Run, cluster: str) -> bool:
+    """A database's member, or a CronJob that must be suspended, has just answered there."""
+    urgent = (
+        one
+        for one in run.plan.steps
+        if isinstance(one, DatabaseStep | CronJobStep) and one.cluster == cluster
+    )
+    return any(isinstance(one, DatabaseStep) or one.suspend for one in urgent)
 
 
 def _leadership(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
@@ -201,7 +211,7 @@ def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
         touched = {
             step.cluster
             for step in run.plan.steps
-            if isinstance(step, ScaleStep | ObjectStep | DatabaseStep | RestartStep)
+            if isinstance(step, ScaleStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep)
         }
         if run.state.final or change.epoch != intent.epoch or change.cluster not in touched:
             yield refuse(
@@ -222,7 +232,8 @@ def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
 
 
 def _same(
-    change: ScaleChange | RecordsChange | ObjectChange | DatabaseChange | RestartChange, step: object
+    change: ScaleChange | RecordsChange | ObjectChange | DatabaseChange | RestartChange | CronJobChange,
+    step: object,
 ) -> bool:
     match change:
         case DatabaseChange():
@@ -230,6 +241,9 @@ def _same(
         case RestartChange():
             planned = (step.cluster, step.workload, step.mark) if isinstance(step, RestartStep) else None
             return planned == (change.cluster, change.workload, change.mark)
+        case CronJobChange():
+            wanted = (step.cluster, step.object, step.suspend) if isinstance(step, CronJobStep) else None
+            return wanted == (change.cluster, change.object, change.suspend)
         case ObjectChange():
             return isinstance(step, ObjectStep) and _of_object(change) == _of_object(step)
         case ScaleChange():

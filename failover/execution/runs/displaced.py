@@ -9,6 +9,7 @@ from datetime import datetime
 
 from failover.execution.runs.fold import AUTOMATION, touched
 from failover.execution.runs.step_gate import starts_again
+from failover.model.cron_jobs import CronJobStep
 from failover.model.databases import is_database_part
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, StepId
 from failover.model.journal import Run, RunState, StepState
@@ -103,7 +104,7 @@ def moved(run: Run) -> tuple[ApplicationName, ...]:
     """Applications that a run displaced: all of its applications while it is unfinished, then those whose changes landed.
 
     Added replicas alone displace nothing: clients still reach the source until a record changes. An application without DNS names
-    is displaced once its replicas are ready elsewhere.
+    is displaced once its replicas are ready elsewhere, and one without replicas once its CronJob has moved.
     """
     if not run.state.final:
         return run.applications
@@ -133,6 +134,12 @@ def moved(run: Run) -> tuple[ApplicationName, ...]:
         if step.application not in named
         and isinstance(step, WaitReadyStep)
         and run.steps[step.id].state is StepState.DONE
+    }
+    scaled = named.union(step.application for step in run.plan.scales)
+    gone |= {
+        step.application
+        for step in run.plan.steps
+        if isinstance(step, CronJobStep) and step.application not in scaled and touched(run.steps[step.id])
     }
     return tuple(name for name in run.applications if name in gone | ready and not is_database_part(name))
 

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from failover.model.inventory import autoscaler_text, limit_fields
 from failover.model.ids import ClusterName, RunId
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
@@ -198,7 +199,7 @@ def set_back(step: ScaleStep, state: WorkloadState) -> SetBack | None:
     if step.field is ScaleField.AUTOSCALER_MIN:
         if scaler is None or not _against(step, scaler.min_replicas):
             return None
-        what = f"minReplicas of horizontalpodautoscaler/{state.ref.namespace}/{scaler.name}"
+        what = f"{limit_fields(scaler.name)[0]} of {autoscaler_text(state.ref.namespace, scaler.name)}"
         who = scaler.owner or other_manager(scaler.managers)
         return SetBack(manager=who, what=what, value=scaler.min_replicas)
     if scaler is None:

@@ -25,6 +25,8 @@ FLAGS = {"soak": "--all-at-once", "data": "--with-data", "not-ours": "--adopt"}
 
 def command_line(kind: RunKind, domain: str, applications: Iterable[str], options: Iterable[str] = ()) -> str:
     """The command as it is typed: `failover evacuate west --application shop`. A prune with a `domain` empties a cluster."""
+    if kind is RunKind.SUSPENSION:
+        return "failover sync"
     if kind.about_database:
         verb = (
             "rejoin"

@@ -21,6 +21,7 @@ from failover.model.steps import (
     ChangeRecordsStep,
     ClusterStep,
     ConditionStep,
+    CronJobMoveStep,
     ObjectStep,
     Phase,
     ProveGoneStep,
@@ -39,6 +40,7 @@ WAITING = frozenset(
         "control-plane",
         "dead-endpoint",
         "still-answered",
+        "due-elsewhere",
     }
 )
 """Refusals by guards that may pass: the step waits, for `PATIENCE_S` at most. Any other refusal fails it."""
@@ -254,7 +256,8 @@ def _finishing(run: Run) -> frozenset[StepId]:
 
     Changes that were sent are read back. An application whose records changed in one zone changes in its other zones too, unless
     another run supersedes it. A single writer that was stopped is started where the plan says, or else where it ran. An object that
-    was deleted to be replaced is created again, with its replicas. A database whose writer was demoted gets one again.
+    was deleted to be replaced is created again, with its replicas. A database whose writer was demoted gets one again, and
+    a CronJob that was suspended is resumed.
     """
     begun = {
         step.id
@@ -278,12 +281,24 @@ def _finishing(run: Run) -> frozenset[StepId]:
         ):
             chain.add(step.id)
     finishing = begun | stops | chain | _replacing(run.plan, begun) | completing_moves(run)
+    finishing |= _resuming(run, begun)
     return frozenset(
         step.id
         for step in run.plan.steps
         if step.id in finishing
         or (isinstance(step, ChangeRecordsStep) and (step.application, step.needs) in siblings)
     )
+
+
+def _resuming(run: Run, begun: Collection[StepId]) -> set[StepId]:
+    """The rest of the moves of CronJobs that were suspended, unless that would take other steps, or hold up another run."""
+    steps = [one for one in run.plan.steps if isinstance(one, CronJobMoveStep)]
+    found: set[StepId] = set()
+    for ref in {one.object for one in steps if one.id in begun and not gives_way(run)}:
+        own = {one.id for one in steps if one.object == ref}
+        needed = {name for one in steps if one.id in own for name in one.needs} - own
+        found |= own if all(run.steps[name].state is StepState.DONE for name in needed) else set()
+    return found
 
 
 def _replacing(plan: Plan, begun: Collection[StepId]) -> set[StepId]:

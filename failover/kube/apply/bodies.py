@@ -7,12 +7,16 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
+from failover.kube import scaled_objects as keda
 from failover.kube.apply.field_owners import entries_of, is_own, owns_replicas
 from failover.kube.apply.immutable import deletes_claims, is_part
 from failover.kube.apply.readiness import readiness_of
+from failover.kube.argo_rollouts import with_live_hash
+from failover.kube.cron_jobs import with_live_suspension
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.model.changes import ObjectChange
 from failover.model.ids import Epoch
+from failover.model.inventory import SCALED_OBJECT, limit_fields
 from failover.model.objects import CREATED_FOR, ObjectRef, ObjectState
 
 ONLY_CREATE = "1"
@@ -97,14 +101,29 @@ def fitted(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> 
             **sent,
             "spec": {**spec, "claimRef": was["claimRef"]},
         }  # one value, to which binding adds the UID
-    if sent["kind"] != "HorizontalPodAutoscaler":
-        return sent
-    held = min(held_minimum, was.get("minReplicas", held_minimum))
-    scaled = any(is_own(entry["manager"]) and entry["operation"] == "Update" for entry in entries_of(live))
-    least, most = 1 if spec.get("minReplicas") is None else spec["minReplicas"], spec.get("maxReplicas")
+    match sent["kind"]:
+        case "Service":
+            return with_live_hash(sent, live)
+        case "CronJob":
+            return with_live_suspension(sent, live)
+        case "HorizontalPodAutoscaler" | keda.KIND:
+            return _with_held_limits(
+                keda.paused(sent) if keda.is_paused_by_us(live) else sent, live, held_minimum
+            )
+    return sent
+
+
+def _with_held_limits(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> dict[str, Any]:
+    spec, (low, high) = sent["spec"], limit_fields(SCALED_OBJECT * (sent["kind"] == keda.KIND))
+    held = min(held_minimum, (live.get("spec") or {}).get(low, held_minimum))
+    scaled = any(
+        is_own(entry["manager"]) and entry["operation"] == "Update" and "f:spec" in entry["fieldsV1"]
+        for entry in entries_of(live)
+    )
+    least, most = keda.limits_in(sent["kind"], spec)
     if not (held or scaled) or not (isinstance(least, int) and isinstance(most, int) and least <= most):
         return sent
-    return {**sent, "spec": {**spec, "minReplicas": max(least, held), "maxReplicas": max(most, held)}}
+    return {**sent, "spec": {**spec, low: max(least, held), high: max(most, held)}}
 
 
 def is_unclaimed_account(live: Mapping[str, Any]) -> bool:
@@ -123,12 +142,14 @@ def _marked(body: str, application: str, annotations: dict[str, str]) -> dict[st
 
 def _set_replicas(item: dict[str, Any], ref: ObjectRef, replicas: int | None, *, creates: bool) -> None:
     """A workload begins with 0 replicas: scale steps give it others. Without the field, one would start."""
-    if ref.workload is None:
-        return
-    spec = {key: value for key, value in (item.get("spec") or {}).items() if key != "replicas"}
-    if creates or replicas is not None:
-        spec["replicas"] = 0 if creates else replicas
-    item["spec"] = spec
+    if (workload := ref.workload) is not None:
+        field = workload.api.field
+        spec = {key: value for key, value in (item.get("spec") or {}).items() if key != field}
+        if creates or replicas is not None:
+            spec[field] = 0 if creates else replicas
+        item["spec"] = spec
+    elif ref.template_only and not creates and replicas is None:  # Argo has scaled it down
+        item["spec"] = {key: value for key, value in (item.get("spec") or {}).items() if key != "replicas"}
 
 
 def read_state(ref: ObjectRef, item: dict[str, Any]) -> ObjectState:
@@ -137,7 +158,8 @@ def read_state(ref: ObjectRef, item: dict[str, Any]) -> ObjectState:
     """
     metadata = item["metadata"]
     notes = metadata.get("annotations") or {}
-    scaled = ref.workload is not None and "spec" in item
+    scaled = (ref.workload is not None or ref.template_only) and "spec" in item
+    field = ref.workload.api.field if ref.workload is not None else "replicas"
     return ObjectState(
         ref=ref,
         exists=True,
@@ -146,8 +168,8 @@ def read_state(ref: ObjectRef, item: dict[str, Any]) -> ObjectState:
         # A hundred clusters have the same ones: interned, they stand in memory once.
         digest=sys.intern(str(notes.get(DIGEST_ANNOTATION, ""))),
         application=sys.intern(str((metadata.get("labels") or {}).get(APPLICATION_LABEL, ""))),
-        replicas=int(item["spec"].get("replicas", 1)) if scaled else None,
-        owns_replicas=scaled and owns_replicas(metadata),
+        replicas=int(item["spec"].get(field, 1)) if scaled else None,
+        owns_replicas=scaled and owns_replicas(metadata, field),
         deletes_claims=ref.kind == "StatefulSet" and deletes_claims(item),
         readiness=readiness_of(ref, item),
         created_for="" if DIGEST_ANNOTATION in notes else str(notes.get(CREATED_FOR, "")),

@@ -78,6 +78,8 @@ def _needed(manifests: Sequence[Manifest], plurals: Plurals) -> Iterator[Right]:
         ref = item.ref
         for verb in (*APPLYING, "delete", "watch") if (group, plural) == JOBS else APPLYING:
             yield verb, group, plural, "", ref.namespace, ref.name
+        if item.traits.due_once:
+            yield "patch", group, plural, "status", ref.namespace, ref.name
         if ref.workload is not None:
             yield "list", group, plural, "", ref.namespace, ""
             yield "patch", group, plural, "scale", ref.namespace, ref.name

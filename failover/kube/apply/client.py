@@ -10,7 +10,7 @@ from failover.kube.apply.at_once import at_once
 from failover.kube.apply.bodies import body_to_try, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.differences import differing_fields, lacking_notes
 from failover.kube.apply.discovery import Discovery, Requests
-from failover.kube.apply.field_owners import MANAGER, entries_of, is_own
+from failover.kube.apply.field_owners import MANAGER, entries_of, gives_way
 from failover.kube.apply.handover import handover_for, is_applier, unowned_keys
 from failover.kube.apply.immutable import immutable_fields, immutable_sentence
 from failover.kube.apply.prerequisites import after_prerequisites
@@ -26,6 +26,7 @@ from failover.kube.apply.writer import (
     not_served,
     without_values,
 )
+from failover.kube.argo_rollouts import as_controller_reads
 from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned, Invalid, MissingRight, Undecided
 from failover.kube.reader import SINGLE_GETS_MAX
@@ -38,6 +39,7 @@ from failover.model.ports import Clock
 
 __all__ = ["APPLY", "ATTEMPTS_MAX", "MERGE", "ObjectClient", "Send"]
 
+AUTOSCALERS = ("HorizontalPodAutoscaler", "ScaledObject")
 RUNS_AGAIN = "its manifest has changed, so it runs again"
 UNTRIED = "some fields, which are unknown because a webhook allows no dry run"
 HELD = "its limits, which keep the minimum that a failover needs until the failback"
@@ -136,7 +138,11 @@ class ObjectClient:
         """
         groups: dict[tuple[str, str, str], list[ObjectRef]] = defaultdict(list)
         for item in wanted:
-            if item.ref.workload is None and item.ref.kind not in ("Secret", "Job"):
+            if (
+                item.ref.workload is None
+                and not item.ref.template_only
+                and item.ref.kind not in ("Secret", "Job")
+            ):
                 groups[item.api_version, item.ref.kind, item.ref.namespace].append(item.ref)
         found: dict[ObjectRef, dict[str, Any] | None] = {}
         for (version, kind, namespace), refs in groups.items():
@@ -246,7 +252,7 @@ class ObjectClient:
             conflicts = (*left, *handover.conflicts)
         elif conflicts:
             trial = await self._dry_run(f"{path}&force=true", sent, sent, APPLY)
-        foreign = tuple(one for one in conflicts if not is_own(one.manager))
+        foreign = tuple(one for one in conflicts if not gives_way(one.manager, sent))
         return replace(
             trial, conflicts=foreign, refused=trial.refused and without_values(trial.refused, live)
         )
@@ -313,7 +319,7 @@ def _may_hide_a_difference(wanted: WantedObject, row: OwnedObject, item: Mapping
     """Whether an object can differ from its manifest although neither has changed since our apply."""
     if wanted.ref.kind == "Secret" and unowned_keys(item):
         return True
-    return wanted.ref.kind == "HorizontalPodAutoscaler" or (row.adopted and _has_an_applier(item))
+    return wanted.ref.kind in AUTOSCALERS or (row.adopted and _has_an_applier(item))
 
 
 def _has_an_applier(item: Mapping[str, Any]) -> bool:
@@ -328,5 +334,7 @@ def _differences(
         return None if trial.item is None else ()
     if trial.item is None:
         return None if trial.refused else () if state.digest == wanted.digest else (UNTRIED,)
+    if wanted.ref.workload is not None and wanted.ref.workload.is_rollout:
+        return differing_fields(as_controller_reads(live), as_controller_reads(trial.item))
     found = differing_fields(live, trial.item)
     return (*found, HELD) if wanted.held_minimum and state.digest != wanted.digest else found

@@ -11,6 +11,8 @@ from functools import reduce
 from typing import Any
 
 from failover.kube.fence import EPOCH_ANNOTATION
+from failover.kube.argo_rollouts import CONTROLLER
+from failover.model.workload_kinds import ROLLOUT
 
 FieldSet = Mapping[str, Any]
 FieldPath = tuple[str, ...]
@@ -33,6 +35,9 @@ def is_our_patch(entry: Mapping[str, Any]) -> bool:
     return manager_of(entry) == (MANAGER, "Update") and bool(
         without_paths(entry.get("fieldsV1") or {}, [epoch])
     )
+def gives_way(manager: str, item: Mapping[str, Any]) -> bool:
+    """Whether an apply of this object takes fields from this manager without a person's word."""
+    return is_own(manager) or (manager, item.get("kind")) == (CONTROLLER, ROLLOUT)
 
 
 def entries_of(item: Mapping[str, Any]) -> list[dict[str, Any]]:
@@ -140,12 +145,12 @@ def _with_patch_joined(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [joined, *(entry for entry in entries if entry not in own)]
 
 
-def owns_replicas(metadata: Mapping[str, Any]) -> bool:
+def owns_replicas(metadata: Mapping[str, Any], field: str = "replicas") -> bool:
     """Whether only our apply has set `spec.replicas`. An apply that left it out would then remove it."""
     owners = [
         manager_of(entry)
         for entry in metadata.get("managedFields") or ()
-        if "f:replicas" in ((entry.get("fieldsV1") or {}).get("f:spec") or {})
+        if f"f:{field}" in ((entry.get("fieldsV1") or {}).get("f:spec") or {})
     ]
     return owners == [OURS]
 

@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import Any
 
 from failover.model.objects import Manifest, ObjectRef
+from failover.model.workload_kinds import guessed_plural
 
-VOWELS = "aeiou"
 APPLYING = ("create", "get", "patch")
 """A deploy needs these."""
 ALONE = ("create", "delete", "get", "patch")
@@ -28,6 +28,7 @@ def object_rules(
     """
     names: dict[tuple[str, str], set[str]] = defaultdict(set)
     single: set[tuple[str, str]] = set()
+    manifests = tuple(manifests)
     for resource, item in with_resources(manifests, plurals):
         names[resource].add(item.ref.name)
         if everywhere and (item.secret or not item.ref.namespace):
@@ -43,6 +44,16 @@ def object_rules(
         rules.append({**rule, "verbs": list(ALONE), "resourceNames": sorted(found)})
         if not secret:
             rules.append({**rule, "verbs": ["list"]})
+    if once := sorted({item.ref.name for item in manifests if item.traits.due_once}):
+        rules.append(
+            {
+                "apiGroups": ["batch"],
+                "resources": ["cronjobs/status"],
+                "verbs": ["patch"],
+                "resourceNames": once,
+            }
+        )
+        rules.append({"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["get", "list"]})
     return rules
 
 
@@ -58,15 +69,8 @@ def with_resources(manifests: Iterable[Manifest], served: Plurals) -> list[tuple
 
 
 def plural_of(ref: ObjectRef) -> str:
-    """The resource of a kind by the rule that kubectl guesses by; it holds for all built-in kinds."""
-    name = ref.kind.lower()
-    if name == "endpoints":
-        return name
-    if name.endswith(("s", "x", "ch", "sh")):
-        return f"{name}es"
-    if name.endswith("y") and name[-2:-1] not in VOWELS:
-        return f"{name[:-1]}ies"
-    return f"{name}s"
+    """The resource of a kind that no definition at hand names."""
+    return ref.scaled.plural if ref.scaled is not None else guessed_plural(ref.kind)
 
 
 def defined_plurals(manifests: Iterable[Manifest]) -> dict[tuple[str, str], str]:

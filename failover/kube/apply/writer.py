@@ -4,15 +4,16 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, TypeVar
 
+from failover.kube import scaled_objects as keda
 from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.discovery import Discovery, Requests
-from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, is_our_patch, is_own
+from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, gives_way, is_our_patch
 from failover.kube.apply.handover import handover_for
 from failover.kube.apply.hidden_values import hide_values
 from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
 from failover.kube.apply.repeated_keys import repeats_a_key, stand_in_for, taken_fields
 from failover.kube.connection.refusals import is_of_older_version
-from failover.kube.connection.responses import FieldsOwned
+from failover.kube.connection.responses import FieldsOwned, Forbidden
 from failover.kube.database_roles import with_live_role
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.model.changes import ObjectChange
@@ -21,12 +22,13 @@ from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, 
 from failover.model.objects import ObjectRef, ObjectState
 from failover.model.permit import Permit
 from failover.model.ports import Clock
+from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT
 
 APPLY = "application/apply-patch+yaml"
 MERGE = "application/merge-patch+json"
 ATTEMPTS_MAX = 8
 """While pods start, controllers write the status of a workload many times a second. Each of these writes moves its version."""
-WITH_BUSY_STATUS = ("DaemonSet", "HorizontalPodAutoscaler")
+WITH_BUSY_STATUS = ("DaemonSet", "HorizontalPodAutoscaler", "ScaledObject", "CronJob")
 """Other kinds whose controllers write their status as often."""
 SERVED_WITHIN_S = 10.0
 """How long a new definition may take until its objects are served: 0.1 s on an idle API server."""
@@ -54,7 +56,7 @@ class ObjectWriter:
 
     def note_read(self, state: ObjectState, item: Mapping[str, Any]) -> None:
         """Remember a workload as a comparison saw it: an apply may follow although its status has moved since."""
-        busy = state.ref.kind in WITH_BUSY_STATUS or state.ref in self.members
+        busy = state.ref.kind in WITH_BUSY_STATUS or state.ref in self.members or state.ref.template_only
         if state.ref.workload is not None or (busy and "spec" in item):
             self._read_last[state.ref] = (state.uid, state.resource_version, _spec_fingerprint(item))
 
@@ -103,6 +105,12 @@ class ObjectWriter:
 
     async def _create(self, permit: Permit, path: str, sent: Item, change: ObjectChange) -> Item:
         """Raises Conflict if the object exists, unless it is the account that Kubernetes puts into every namespace."""
+        if (
+            keda.is_scaled_object(change.object)
+            and keda.needs_a_pause(sent)
+            and await self._rests(change.object, sent)
+        ):
+            sent = keda.paused(sent)
         try:
             return await self._write(
                 permit, path, {}, fitted(sent, {}, change.held_minimum), force=change.force
@@ -114,6 +122,23 @@ class ObjectWriter:
             if not is_unclaimed_account(live):
                 raise
         return await self._write(permit, path, live, _at_version_of(live, sent), force=False)
+
+    async def _rests(self, ref: ObjectRef, scaled_object: Item) -> bool:
+        """Whether the workload of a ScaledObject has no replicas, or is yet to be created."""
+        kind, name = keda.target_of(scaled_object)
+        if (api := DEFAULT_KINDS.get(kind)) is None:
+            return False
+        try:
+            item = await self._transport.get(
+                f"/apis/{api.api_version}/namespaces/{ref.namespace}/{api.plural}/{name}"
+            )
+        except NotFound:
+            return kind == ROLLOUT
+        except Forbidden:
+            return False
+        return (
+            APPLICATION_LABEL in (item["metadata"].get("labels") or {}) and item["spec"].get("replicas") == 0
+        )
 
     async def _change(self, permit: Permit, path: str, sent: Item, change: ObjectChange) -> Item:
         """Hand fields over and apply. Retries if only the workload's own controller has written meanwhile; raises Conflict otherwise."""
@@ -207,7 +232,7 @@ class ObjectWriter:
             try:
                 return await self._send(permit, "PATCH", path, sent, content_type=APPLY)
             except FieldsOwned as error:
-                if foreign := tuple(one for one in error.conflicts if not is_own(one.manager)):
+                if foreign := tuple(one for one in error.conflicts if not gives_way(one.manager, sent)):
                     raise FieldsOwned(foreign, target=self._target) from None
         return await self._send(permit, "PATCH", f"{path}&force=true", sent, content_type=APPLY)
 

@@ -36,7 +36,7 @@ IMMUTABLE = {
 def with_defaults(kind: Kind, item: Object) -> Object:
     """The object with the fields that the API server fills in."""
     spec = item.get("spec") or {}
-    if kind.scale and "replicas" not in spec:
+    if kind.scale and not kind.custom and "replicas" not in spec:
         return {**item, "spec": {**spec, "replicas": 1}}
     if kind.kind == "Service" and spec.get("type") != "ExternalName":
         return {**item, "spec": _reachable(item["metadata"]["name"], spec)}

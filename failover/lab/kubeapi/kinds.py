@@ -102,13 +102,15 @@ def defined_kinds(definitions: Iterable[dict[str, Any]], served_from: float) -> 
     for item in definitions:
         spec = item["spec"]
         names, group = spec["names"], spec["group"]
-        version = next(one["name"] for one in spec["versions"] if one.get("storage"))
+        stored = next(one for one in spec["versions"] if one.get("storage"))
+        scale = (stored.get("subresources") or {}).get("scale") or {}
         found[group, names["plural"]] = Kind(
             group,
-            version,
+            stored["name"],
             names["plural"],
             names["kind"],
             namespaced=spec["scope"] == "Namespaced",
+            scale=scale.get("specReplicasPath") == ".spec.replicas",
             short=tuple(names.get("shortNames", ())),
             custom=True,
             served_from=served_from,

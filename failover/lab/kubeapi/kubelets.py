@@ -9,7 +9,7 @@ from typing import Any
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import Object, ObjectStore, timestamp
 from failover.lab.kubeapi.pod_status import new_pod, quota_failure, running, starting, unschedulable
-from failover.lab.kubeapi.rollouts import next_step, status_counts
+from failover.lab.kubeapi.rollouts import next_step, rollout_status, status_counts
 from failover.lab.kubeapi.server_side_apply import note_update
 
 DAEMONS = KINDS["apps", "daemonsets"]
@@ -75,6 +75,8 @@ class Kubelets:
     _free: dict[str, FreeResources] = field(default_factory=dict)
     _dirty: set[tuple[str, str, str]] = field(default_factory=set)
     _owned: dict[tuple[str, str, str], dict[str, None]] = field(default_factory=dict)
+    _kinds: dict[str, Kind] = field(default_factory=lambda: {kind.plural: kind for kind in WORKLOADS})
+    """With the custom kinds that have replicas. They run as a Deployment does, so a Rollout has no steps here."""
     _pod_count: int = 0
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -124,7 +126,8 @@ class Kubelets:
 
     def _changed(self, change: Any) -> None:
         metadata = change.object["metadata"]
-        if change.kind in WORKLOADS:
+        if change.kind.scale or change.kind is DAEMONS:
+            self._kinds[change.kind.plural] = change.kind
             self._dirty.add((change.kind.plural, metadata["namespace"], metadata["name"]))
             self._wake.set()
         elif change.kind is AUTOSCALERS and change.type != "DELETED":
@@ -140,7 +143,7 @@ class Kubelets:
         """Keep a workload between the limits of its autoscaler, unless it has 0 replicas. Load is not simulated."""
         spec = autoscaler["spec"]
         target = spec.get("scaleTargetRef", {})
-        kind = next((kind for kind in WORKLOADS if kind.kind == target.get("kind")), None)
+        kind = next((kind for kind in self._kinds.values() if kind.kind == target.get("kind")), None)
         if kind is None:
             return
         item = self.store.peek(kind, autoscaler["metadata"]["namespace"], target.get("name", ""))
@@ -153,7 +156,7 @@ class Kubelets:
             self.store.replace(kind, note_update(item, after, "kube-controller-manager", "scale"))
 
     def _reconcile(self, plural: str, namespace: str, name: str, *, now: float) -> None:
-        kind = KINDS["apps", plural]
+        kind = self._kinds[plural]
         for autoscaler in list(self.store.select(AUTOSCALERS, namespace)):
             target = autoscaler["spec"].get("scaleTargetRef", {})
             if (target.get("kind"), target.get("name")) == (kind.kind, name):
@@ -244,7 +247,7 @@ class Kubelets:
             self.store.delete(PODS, namespace, name)
             owners.add((plural, namespace, owner))
         for plural, namespace, owner in sorted(owners):
-            self._update_status(KINDS["apps", plural], namespace, owner)
+            self._update_status(self._kinds[plural], namespace, owner)
 
     def _mark_due_pods_ready(self, now: float) -> None:
         owners = set()
@@ -264,7 +267,7 @@ class Kubelets:
                 plural, owner = pod["metadata"]["labels"]["lab/owner"].split(".", 1)
                 owners.add((plural, namespace, owner))
         for plural, namespace, owner in sorted(owners):
-            self._update_status(KINDS["apps", plural], namespace, owner)
+            self._update_status(self._kinds[plural], namespace, owner)
 
     def _update_status(self, kind: Kind, namespace: str, name: str) -> None:
         item = self.store.peek(kind, namespace, name)
@@ -280,6 +283,8 @@ class Kubelets:
         }  # a real server leaves out zeros
         if kind.kind not in ("StatefulSet", "DaemonSet"):
             status["terminatingReplicas"] = stopping
+        if kind.kind == "Rollout":
+            status |= rollout_status(item, counts)
         if self.quota_full and len(pods) < self._wanted(kind, item):
             before = item.get("status", {}).get("conditions")
             status["conditions"] = before or [quota_failure(name, len(pods))]

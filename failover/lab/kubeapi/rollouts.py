@@ -37,7 +37,7 @@ def next_step(kind: Kind, item: Object, pods: Sequence[Object], wanted: int) -> 
     old = [pod for pod in pods if pod not in new]
     if not old:
         return Rollout(tuple(new[wanted:]), max(0, wanted - len(new)))
-    rolling = kind.kind == "Deployment"
+    rolling = kind.kind == "Deployment" or kind.custom
     surge = -(-wanted // 4) if rolling else 0
     spare = sum(map(_is_ready, pods)) - (wanted - (wanted // 4 if rolling else 1))
     waiting = [pod for pod in old if not _is_ready(pod)]
@@ -65,6 +65,18 @@ def status_counts(kind: Kind, item: Object, pods: Sequence[Object], nodes: int) 
         "readyReplicas": ready,
         "availableReplicas": ready,
         "updatedReplicas": updated,
+    }
+
+
+def rollout_status(item: Object, counts: dict[str, int]) -> Object:
+    """What Argo's controller adds to the numbers of a Rollout."""
+    wanted, present = item["spec"].get("replicas", 1), template_hash(item)
+    whole = counts["replicas"] == counts["updatedReplicas"] == counts["readyReplicas"] == wanted
+    return {
+        "observedGeneration": str(counts["observedGeneration"]),
+        "phase": "Healthy" if whole else "Progressing",
+        "currentPodHash": present,
+        "stableRS": present if whole else item.get("status", {}).get("stableRS", present),
     }
 
 

@@ -30,13 +30,13 @@ FENCE_KIND = KINDS["", "configmaps"]
 POLICIES = KINDS[ADMISSION, "validatingadmissionpolicies"]
 BINDINGS = KINDS[ADMISSION, "validatingadmissionpolicybindings"]
 FENCED = (
-    "deployments/scale",
-    "statefulsets/scale",
-    "replicasets/scale",
-    "horizontalpodautoscalers/",
-    "deployments/",
-    "statefulsets/",
-    "clusters/",
+    "horizontalpodautoscalers",
+    "scaledobjects",
+    "deployments",
+    "statefulsets",
+    "rollouts",
+    "cronjobs",
+    "clusters",
 )
 
 
@@ -121,7 +121,7 @@ class ApiServer:
 
     def admit(self, write: Admission) -> None:
         """Decide as the admission policies of `failover rbac --fence` do in a real cluster, if they are installed here."""
-        scales = f"{write.kind.plural}/{write.subresource}" in FENCED and write.manager.startswith(
+        scales = (write.subresource == "scale" or write.kind.plural in FENCED) and write.manager.startswith(
             "failover-e"
         )
         metadata = write.item["metadata"]

@@ -10,7 +10,8 @@ from failover.lab.twins.objects import address_of
 from failover.lab.twins.store import TwinStore
 from failover.lab.twins.workloads import TwinWorkload
 from failover.lab.twins.zone import TwinNameServer, TwinZone
-from failover.model.changes import ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.cron_jobs import CronJobState
 from failover.model.errors import LocalFault, OutcomeUnknown, StoreUnavailable, TargetError, Unavailable
 from failover.model.ids import ApplicationName, Epoch
 from failover.model.inventory import ClusterInventory, WorkloadState
@@ -125,6 +126,13 @@ class SimClusterPort(TwinCluster):
         await self._process.wait_while_frozen()
         try:
             return await super().remove_object(permit, change)
+        finally:
+            await self._process.wait_while_frozen()
+
+    async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
+        await self._process.wait_while_frozen()
+        try:
+            return await super().set_cron_job(permit, change)
         finally:
             await self._process.wait_while_frozen()
 

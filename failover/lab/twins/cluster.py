@@ -12,11 +12,13 @@ from typing import Any, TypeVar
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import read_readiness
 from failover.kube.apply.removal import ObjectRemover
+from failover.kube.cron_jobs import CronJobs
 from failover.lab.twins.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.twins.objects import TwinObjects, TwinRequests
 from failover.lab.twins.waiting_replicas import waiting_replicas
 from failover.lab.twins.workloads import ClusterFaults, TwinWorkload
-from failover.model.changes import ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -204,6 +206,7 @@ class TwinCluster:
         self._objects = ObjectClient(
             self._requests, self._requests.read_named, world.clock, self._send_object
         )
+        self._cron_jobs = CronJobs(self._requests, self._requests.read_metadata, self._send_object)
         self._remover = ObjectRemover(
             self._requests, self._objects.discovery, self._requests.read_metadata, self._send_object
         )
@@ -280,6 +283,13 @@ class TwinCluster:
             workload.restarted_for, workload.version = change.mark, workload.version + 1
 
         await self._write(permit, change.cluster_uid, mark)
+
+    async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
+        return await self._cron_jobs.read(ref, with_jobs=with_jobs)
+
+    async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
+        self._check_identity(change.cluster_uid)
+        return await self._cron_jobs.set(permit, change)
 
     async def _write(self, permit: Permit, uid: str, execute: Callable[[], T]) -> T:
         """Send a write: reach the server, check the permit once more (I22), then execute it."""

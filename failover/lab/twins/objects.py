@@ -37,6 +37,7 @@ class Address:
     namespace: str
     name: str
     options: dict[str, str]
+    subresource: str = ""
 
     @property
     def key(self) -> Key:
@@ -51,8 +52,9 @@ def address_of(path: str) -> Address:
     namespace = ""
     if rest[:1] == ["namespaces"] and len(rest) > 2:
         namespace, rest = rest[1], rest[2:]
-    plural, name = (*rest, "", "")[:2]
-    return Address(group, plural, namespace, name, {key: value[0] for key, value in parse_qs(query).items()})
+    plural, name, subresource = (*rest, "", "", "")[:3]
+    options = {key: value[0] for key, value in parse_qs(query).items()}
+    return Address(group, plural, namespace, name, options, subresource)
 
 
 class TwinObjects:
@@ -154,6 +156,7 @@ class TwinObjects:
                 manager=manager,
                 name=name,
                 namespace=address.namespace,
+                subresource=address.subresource,
                 force=address.options.get("force") == "true",
             )
             after = after_write(write, before)

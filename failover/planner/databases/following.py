@@ -93,7 +93,7 @@ def _restarts(
     database = decision.situation.database.name
     for ref in application.workloads_at(cluster) if mark else ():
         state = fleet.state(cluster, ref)
-        if state is None or ref.object_kind == "ReplicaSet" or state.restarted_for == mark:
+        if state is None or not ref.can_restart or state.restarted_for == mark:
             continue
         if moves or state.restarted_for.rpartition("-")[0] in ("", database):
             yield RestartStep(

@@ -1,6 +1,6 @@
 """Adds the part of each database to a plan, and ties the steps of the applications beside it to its writer."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from failover.model.database_steps import DatabaseMove, WaitServedStep, Way
@@ -18,7 +18,7 @@ from failover.planner.databases.together import left_out_together, with_known_ne
 from failover.planner.databases.writer_steps import follow_steps, name_change, new_copy_steps, role_steps
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
-from failover.planner.steps.builder import ApplicationSteps, Builder, ids, old_ttl_s
+from failover.planner.steps.builder import ApplicationSteps, Builder, ids, old_ttl_s, with_their_needs
 from failover.planner.together.groups import published_in
 
 Parts = dict[ApplicationName, ApplicationSteps]
@@ -117,7 +117,7 @@ def _additions(fleet: FleetView, part: ApplicationSteps) -> tuple[Step, ...]:
         if isinstance(one, ScaleStep) and one.phase is Phase.CAPACITY and one.after > one.before
         if one.workload not in singles and not _stands(fleet, one)
     )
-    kept = _with_their_needs(ids(adding), part.steps)
+    kept = with_their_needs(ids(adding), part.steps)
     return tuple(one for one in part.steps if one.id in kept)
 
 
@@ -127,15 +127,6 @@ def _stands(fleet: FleetView, step: ScaleStep) -> bool:
     if state is not None and step.field is ScaleField.AUTOSCALER_MIN:
         return state.autoscaler is not None and state.autoscaler.min_replicas >= step.after
     return state is not None and state.wanted >= step.after
-
-
-def _with_their_needs(names: Iterable[StepId], steps: Sequence[Step]) -> set[StepId]:
-    needs, found, open_ = {one.id: one.needs for one in steps}, set[StepId](), list(names)
-    while open_:
-        if (name := open_.pop()) not in found:
-            found.add(name)
-            open_ += needs.get(name, ())
-    return found
 
 
 def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
@@ -200,7 +191,7 @@ def _readiness(fleet: FleetView, part: ApplicationSteps) -> tuple[StepId, ...]:
         return ids(_additions(fleet, part))
     later = {one.id for one in part.steps if isinstance(one, ChangeRecordsStep) or one.phase is Phase.RELEASE}
     waits = (one for one in part.steps if isinstance(one, WaitReadyStep))
-    return ids(one for one in waits if later.isdisjoint(_with_their_needs([one.id], part.steps)))
+    return ids(one for one in waits if later.isdisjoint(with_their_needs([one.id], part.steps)))
 
 
 def _tied(

@@ -11,12 +11,13 @@ from failover.model.policy import Application, Policy, WorkloadRef
 from failover.model.snapshot import Snapshot
 from failover.model.text import some
 from failover.model.zones import DNSName
+from failover.planner.cron_jobs import empty_part, moves_of
 from failover.planner.failback.failback import placed_in
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.members import intended_answers
 from failover.planner.intended.name_differences import of_former_names, of_name
-from failover.planner.intended.names import Duties, Duty
+from failover.planner.intended.names import Duties, Duty, is_known
 from failover.planner.intended.replica_differences import (
     Starved,
     lopsided_clusters,
@@ -78,7 +79,7 @@ def compare(
             differences.append(_not_deployed(application))
         else:
             differences += (*_of_versions(fleet, application), *of_replicas(fleet, application, targets))
-            differences += _left_behind(fleet, application)
+            differences += (*_left_behind(fleet, application), *_of_cron_jobs(fleet, application))
         differences += of_former_names(fleet, application)
         found[application.name] = (intended, tuple(differences))
     return found
@@ -164,6 +165,28 @@ def _left_behind(fleet: FleetView, application: Application) -> Iterator[Differe
                 application=name,
                 sentence=f"{cluster} has left the placement of {name}, and keeps its workloads",
                 command=f"failover prune {name} --cluster {cluster}",
+            )
+
+
+def _of_cron_jobs(fleet: FleetView, application: Application) -> Iterator[Difference]:
+    for move in moves_of(fleet, application, empty_part(application)):
+        clusters = (move.home, *move.leaves) if move.home is not None else ()
+        if (move.resumes or move.leaves) and all(is_known(fleet, application, one) for one in clusters):
+            due = [
+                one for one in move.leaves if (seen := fleet.inventories[one].cron_job(move.ref)) and seen.due
+            ]
+            if not move.resumes:
+                how = f"is due in {some((*clusters[:1], *due))}, and so runs more than once"
+            elif due:
+                how = f"is due in {some(due)}, and {move.home} serves {application.name}"
+            else:
+                how = "is due in no cluster that can be asked"
+            yield Difference(
+                code="cron-job",
+                subject=str(move.ref),
+                application=application.name,
+                sentence=f"{move.ref} {how}",
+                command=_sync(application),
             )
 
 

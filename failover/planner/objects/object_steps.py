@@ -85,7 +85,7 @@ class ObjectWork:
     def replaces_workload(self) -> bool:
         """Whether it takes running pods away before new ones start."""
         ref = self.wanted.ref
-        return bool(self.replaces) and ref.stage == WORKLOADS
+        return bool(self.replaces) and (ref.stage == WORKLOADS or ref.workload is not None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,7 +131,9 @@ class ClusterSteps:
         """The steps that must be done before a workload can run. `resident`: it serves a webhook, or helps to."""
         target = object_of(workload)
         own = tuple(step.id for step in self.applies if step.object == target)
-        return own or (self.early if resident and self.served else self.workloads)
+        # A ScaledObject is created paused, and the first replicas end that.
+        scalers = tuple(step.id for step in self.applies if step.object.kind == "ScaledObject" and not resident)
+        return (*(own or (self.early if resident and self.served else self.workloads)), *scalers)
 
 
 def in_order(

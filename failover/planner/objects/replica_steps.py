@@ -97,6 +97,7 @@ def watched_in(
     )
     grown = [step for step in grow if step.cluster == cluster]
     touched = {step.object for step in steps.applies} | {object_of(step.workload) for step in grown}
+    touched |= {item.ref for item in release.clusters[cluster] if item.traits.template in touched}
     unproven = fleet.request.by_person and (release.application, release.version) in fleet.snapshot.unproven
     running, rolling = list[ReadyTarget](), list[ReadyTarget]()
     for item in divisions:

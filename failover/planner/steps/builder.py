@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from failover.model.codec import digest
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
-from failover.model.inventory import WorkloadState
+from failover.model.inventory import WorkloadState, autoscaler_text, limit_fields
 from failover.model.parts import in_parts
 from failover.model.plan import ApplicationPlan, Shed
 from failover.model.policy import WorkloadRef
@@ -150,8 +150,9 @@ class Builder:
                     reason=reason,
                 ),
             )
-        owner = f"horizontalpodautoscaler/{state.ref.namespace}/{state.autoscaler.name}"
-        why = f"{reason}; {owner} owns the replicas, so its minReplicas is changed instead"
+        owner = autoscaler_text(state.ref.namespace, state.autoscaler.name)
+        least, _ = limit_fields(state.autoscaler.name)
+        why = f"{reason}; {owner} owns the replicas, so its {least} is changed instead"
         if state.autoscaler.owner:
             why += f"; {state.autoscaler.owner} made it, and may set it back"
         steps: list[ScaleStep] = []
@@ -282,3 +283,13 @@ def _text(workload: WorkloadRef) -> str:
 
 def _short(value: object) -> str:
     return digest(value)[:10]
+
+
+def with_their_needs(names: Iterable[StepId], steps: Sequence[Step]) -> set[StepId]:
+    """These steps, and all that must be done before them."""
+    needs, found, open_ = {one.id: one.needs for one in steps}, set[StepId](), list(names)
+    while open_:
+        if (name := open_.pop()) not in found:
+            found.add(name)
+            open_ += needs.get(name, ())
+    return found

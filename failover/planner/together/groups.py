@@ -179,7 +179,7 @@ def _least(fleet: FleetView, workload: Workload, *, together: bool) -> int:
 def scales_to_zero(state: WorkloadState) -> bool:
     """Whether an autoscaler such as KEDA may stop the last replica, and start one again when it is needed."""
     return state.autoscaler is not None and (
-        not state.autoscaler.min_replicas or bool(state.autoscaler.owner)
+        not state.autoscaler.min_replicas or state.autoscaler.idles or bool(state.autoscaler.owner)
     )
 
 

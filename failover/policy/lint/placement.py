@@ -3,14 +3,18 @@
 from collections.abc import Iterator
 from typing import Any
 
+from pydantic.alias_generators import to_camel
+
 from failover.model.ids import ClusterName, DomainKind
 from failover.model.policy import PlacementRule
 from failover.model.reasons import Problem
+from failover.model.workload_kinds import DEFAULT_KINDS
 from failover.policy.compile import Parsed
 from failover.policy.fields import shown
 from failover.policy.fleet_index import FleetIndex, Placed
 from failover.policy.lint.amounts import check_amounts
 from failover.policy.lint.known_names import Known
+from failover.policy.parsing import did_you_mean
 from failover.policy.placing import clusters_of, excluded, placed_of
 
 WAYS = ("cluster", "domain", "labels")
@@ -32,11 +36,29 @@ def check_placement(
         sentence = "standby keeps replicas warm in later groups, and placement has one group only"
         yield item.marked.problem((*path, "standby"), sentence)
     yield from _requests(item, path, one)
+    yield from _kind(item, path, one)
     if known.index is not None:
         placed = placed_of(known.index, one)
         yield from _single(item, path, one, placed.rules)
         yield from _spreads(item, path, one, placed, known.index)
         yield from _prices(item, path, one, placed, known.index)
+
+
+def _kind(item: Parsed, path: Path, one: Any) -> Iterator[Problem]:
+    usual = DEFAULT_KINDS.get(one.kind)
+    if usual is None and one.api_version is None:
+        near = (
+            did_you_mean(one.kind, DEFAULT_KINDS)
+            or f": another kind than {', '.join(DEFAULT_KINDS)} needs `apiVersion`"
+        )
+        yield item.marked.problem((*path, "kind"), f"{shown(one.kind)} is no workload by default{near}")
+    elif usual is not None and (one.api_version or usual.group).partition("/")[0] == usual.group:
+        for name in sorted(one.model_fields_set & {"plural", "replicas_field"}):
+            yield item.marked.problem((*path, to_camel(name)), f"is not for a {one.kind}", key=True)
+    elif one.api_version.partition("/")[0] in ("apps", "batch"):
+        yield item.marked.problem(
+            (*path, "kind"), f"a {one.kind} has no `scale` subresource, so it is no workload"
+        )
 
 
 def _entries(item: Parsed, path: Path, one: Any, known: Known) -> Iterator[Problem]:

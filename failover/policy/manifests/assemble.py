@@ -26,8 +26,11 @@ from failover.policy.manifests.reading import OBJECTS_MAX, Reading
 from failover.policy.manifests.rendered import read_rendered
 from failover.policy.manifests.replicas import autoscaled, replicas_of
 from failover.policy.manifests.sources import Render, marker_of
-from failover.policy.manifests.traits import Relations, binding_writers
+from failover.policy.manifests.traits import Relations, binding_writers, workloads_among
 from failover.policy.manifests.webhooks import find_webhooks
+from failover.policy.manifests.budgets import with_shares
+from failover.policy.manifests.cron_jobs import due_once, once_cron_jobs
+from failover.policy.manifests.workloads import template_holder, with_roles
 from failover.policy.marked import Path_
 from failover.policy.placing import placed_of, runs_in_many
 
@@ -75,11 +78,15 @@ def assemble(item: Parsed, index: FleetIndex | None, root: Path, render: Render 
     bodies = _Bodies(made, index, scopes, whole=whole)
     objects = [bodies.manifest(read) for read in made.written.values()]
     made.note(bodies.problems)
+    once, problems = once_cron_jobs(objects, scopes, made.written, clusters=len(made.clusters))
+    made.note(problems)
     if index is None:
         return made
     _check_placement(made, index)
     if not made.problems:
-        made.warnings += binding_writers(item, index, objects, made.written)
+        workloads = workloads_among(item, index, objects)
+        made.warnings += binding_writers(item, workloads, objects, made.written)
+        objects = [due_once(one) if one.ref in once else one for one in with_shares(objects, made.written, workloads)]
         marked = (
             *with_configuration(objects, made.clusters),
             *namespaces.added_namespace(item, made.written),
@@ -147,6 +154,8 @@ def _collect(made: Assembled, reading: Reading) -> bool:
             whole = False
         else:
             _take(made, read)
+    made.written, problems = with_roles(made.item, made.written)
+    made.note(problems)
     workloads += (ref.workload for ref in made.written)
     made.workloads = tuple(dict.fromkeys(ref for ref in workloads if ref is not None))
     moved = {
@@ -240,7 +249,8 @@ class _Bodies:
         replicas, problems = replicas_of(read, self._scaled)
         self.problems += problems
         body = self._body(read, read.data)
-        workload = read.ref.workload is not None
+        workload = read.ref.workload
+        written = workload is not None and read.written.get("spec", workload.api.field) is not None
         return Manifest(
             ref=read.ref,
             api_version=read.data["apiVersion"],
@@ -249,10 +259,11 @@ class _Bodies:
             replicas=replicas,
             place=read.written.place,
             traits=Traits(
-                replicas_left_out=replicas is not None and read.written.get("spec", "replicas") is None,
-                single_writer=workload and self._relations.writes_alone(read),
-                selected=workload and self._relations.is_selected(read),
-                job=self._scopes.get(read.ref),
+                replicas_left_out=replicas is not None and not written,
+                single_writer=workload is not None and self._relations.writes_alone(read),
+                selected=workload is not None and self._relations.is_selected(read),
+                job=self._scopes.get(read.ref) if read.ref.is_job else None,
+                template=template_holder(read),
                 hook=read.hook,
                 webhook=self._webhooks.roles.get(read.ref),
                 serves=self._webhooks.serves.get(read.ref, ()),
@@ -260,7 +271,7 @@ class _Bodies:
         )
 
     def _body(self, read: Read, data: dict[str, Any]) -> str:
-        body = body_of(data, workload=read.ref.workload is not None)
+        body = body_of(data, workload=read.ref.workload)
         if len(body) > BYTES_MAX // 4 and (size := len(body.encode())) > BYTES_MAX:
             sentence = f"{read.ref} is {size / BYTES_MAX:.1f} MiB large, and a cluster takes 1 MiB: split it"
             self.problems.append(read.written.problem((), sentence))

@@ -16,6 +16,7 @@ from failover.policy.manifests.assemble import Assembled, assemble, with_cluster
 from failover.policy.manifests.folder import folder_of
 from failover.policy.manifests.namespaces import is_added
 from failover.policy.manifests.sources import Render
+from failover.policy.placing import refs_of
 
 Before = Mapping[ApplicationName, Manifests]
 
@@ -84,13 +85,10 @@ def read_all(
 def _listed(applications: Sequence[Parsed]) -> dict[WorkloadRef, ApplicationName]:
     """Workloads that the policy itself lists, and their application."""
     return {
-        WorkloadRef(object_kind=one.kind, namespace=one.namespace, name=name): ApplicationName(
-            item.document.metadata.name
-        )
+        ref: ApplicationName(item.document.metadata.name)
         for item in applications
         for one in item.document.spec.workloads
-        for name in (one.name, *one.names)
-        if name
+        for ref in refs_of(one)
     }
 
 

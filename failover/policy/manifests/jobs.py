@@ -1,4 +1,4 @@
-"""Gives each Job of the manifests the scope that the application's `jobs` names for it."""
+"""Gives each Job and CronJob of the manifests the scope that the application's `jobs` names for it."""
 
 from collections.abc import Iterable
 
@@ -18,7 +18,7 @@ def job_scopes(
     item: Parsed, refs: Iterable[ObjectRef], *, whole: bool
 ) -> tuple[dict[ObjectRef, JobScope], list[Problem]]:
     """The scope of each Job, and what is wrong with `jobs`. `whole`: `refs` are all objects, so any other name is a mistake."""
-    jobs = {ref: f"{ref.namespace}/{ref.name}" for ref in refs if (ref.group, ref.kind) == ("batch", "Job")}
+    jobs = {ref: f"{ref.namespace}/{ref.name}" for ref in refs if ref.is_job or ref.is_cron_job}
     written = item.document.spec.jobs
     told: dict[str, str] = {OTHERS: written} if isinstance(written, str) else written or {}
     scopes = {
@@ -31,13 +31,10 @@ def job_scopes(
     for name in sorted(told.keys() - {OTHERS, *names, *jobs.values()}) if whole else ():
         near = did_you_mean(name, jobs.values() if "/" in name else names) or ", which hold none: take it out"
         problems.append(
-            item.marked.problem((*_AT, name), f"{shown(name)} is no Job of the manifests{near}", key=True)
+            item.marked.problem((*_AT, name), f"{shown(name)} is no Job or CronJob of the manifests{near}", key=True)
         )
-    if (
-        left := some([full for ref, full in jobs.items() if ref not in scopes], 3)
-        if len(scopes) < len(jobs)
-        else ""
-    ):
+    if untold := [full for ref, full in jobs.items() if ref.is_job and ref not in scopes]:
+        left = some(untold, 3)
         sentence = (
             f"is missing, and the manifests hold Jobs ({left}): {_CHOICE}"
             if written is None

@@ -7,6 +7,7 @@ from typing import Any
 
 from failover.model.codec import canonical_json
 from failover.model.objects import Hook, ObjectRef
+from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
 from failover.policy.fields import shown
 from failover.policy.manifests import namespaces
@@ -24,7 +25,6 @@ _WARNED = {
         "",
         "Pod",
     ): "runs in every cluster, cannot be changed, and is not replaced when its node fails: prefer a Deployment",
-    ("batch", "CronJob"): "runs in every cluster of the placement, each time that it is due",
     ("", "ReplicationController"): "runs all of its replicas in every cluster: a Deployment has them divided",
 }
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
@@ -103,11 +103,11 @@ def _named(written: Written) -> Written:
     return replace(written, data={**written.data, "metadata": {**metadata, "name": prefix.rstrip("-.")}})
 
 
-def body_of(data: dict[str, Any], *, workload: bool) -> str:
+def body_of(data: dict[str, Any], *, workload: WorkloadRef | None) -> str:
     """The canonical JSON of an object. A workload's is without its replicas."""
     spec = data.get("spec")
-    if workload and isinstance(spec, dict) and "replicas" in spec:
-        data = {**data, "spec": {key: value for key, value in spec.items() if key != "replicas"}}
+    if workload is not None and isinstance(spec, dict) and workload.api.field in spec:
+        data = {**data, "spec": {key: value for key, value in spec.items() if key != workload.api.field}}
     return canonical_json(data)
 
 

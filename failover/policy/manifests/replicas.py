@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from failover.model.objects import ObjectRef, object_of
+from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
 from failover.policy.manifests.objects import Read
@@ -10,12 +10,12 @@ from failover.policy.manifests.objects import Read
 REPLICAS_MAX = 1_000_000
 
 
-def autoscaled(objects: Iterable[Read]) -> dict[ObjectRef, ObjectRef]:
+def autoscaled(objects: Iterable[Read]) -> dict[WorkloadRef, ObjectRef]:
     """The workloads that an autoscaler among the objects scales, and the autoscaler."""
     return {target: read.ref for read in objects for target in _targets(read)}
 
 
-def _targets(read: Read) -> Iterator[ObjectRef]:
+def _targets(read: Read) -> Iterator[WorkloadRef]:
     if (read.ref.group, read.ref.kind) not in (
         ("autoscaling", "HorizontalPodAutoscaler"),
         ("keda.sh", "ScaledObject"),
@@ -24,18 +24,19 @@ def _targets(read: Read) -> Iterator[ObjectRef]:
     target = read.written.get("spec", "scaleTargetRef")
     if isinstance(target, dict):
         kind, name = target.get("kind", "Deployment"), target.get("name")
-        yield object_of(WorkloadRef(object_kind=str(kind), namespace=read.ref.namespace, name=str(name)))
+        yield WorkloadRef(object_kind=str(kind), namespace=read.ref.namespace, name=str(name))
 
 
-def replicas_of(read: Read, scaled: dict[ObjectRef, ObjectRef]) -> tuple[int | None, list[Problem]]:
+def replicas_of(read: Read, scaled: dict[WorkloadRef, ObjectRef]) -> tuple[int | None, list[Problem]]:
     """The number, None where an autoscaler owns it or the object has no replicas to divide; and what is wrong with it."""
-    if read.ref.workload is None:
+    if (workload := read.ref.workload) is None:
         return None, []
-    path, told = ("spec", "replicas"), read.written.get("spec", "replicas")
-    if read.ref in scaled:
+    path = ("spec", workload.api.field)
+    told = read.written.get(*path)
+    if workload in scaled:
         if told is None:
             return None, []
-        sentence = f"is left out: {scaled[read.ref]} decides it"
+        sentence = f"is left out: {scaled[workload]} decides it"
         return None, [read.written.problem(path, sentence, key=True, warning=True)]
     if told is None:
         return 1, []

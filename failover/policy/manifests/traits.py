@@ -11,6 +11,7 @@ from failover.policy.compile import Parsed
 from failover.policy.documents import workloads_alike
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.manifests.objects import Read
+from failover.policy.manifests.workloads import template_of
 from failover.policy.placing import workloads_of
 
 _ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
@@ -20,6 +21,7 @@ class Relations:
     """The claims and Services among the objects of one application."""
 
     def __init__(self, objects: Mapping[ObjectRef, Read]) -> None:
+        self._objects = objects
         self._one_node: set[tuple[str, str]] = set()
         self._selectors: dict[str, list[dict[str, Any]]] = defaultdict(list)
         for ref, read in objects.items():
@@ -40,7 +42,7 @@ class Relations:
 
     def writes_alone(self, workload: Read) -> bool:
         """Whether its pods mount a claim that only one node may write."""
-        volumes = workload.written.get("spec", "template", "spec", "volumes")
+        volumes = template_of(workload, self._objects).written.get("spec", "template", "spec", "volumes")
         claims = (
             [one.get("persistentVolumeClaim") for one in volumes if isinstance(one, dict)]
             if isinstance(volumes, list)
@@ -54,30 +56,38 @@ class Relations:
 
     def is_selected(self, workload: Read) -> bool:
         """Whether a Service selects its pods."""
-        labels = workload.written.get("spec", "template", "metadata", "labels")
+        labels = template_of(workload, self._objects).written.get("spec", "template", "metadata", "labels")
         return isinstance(labels, dict) and any(
             selector.items() <= labels.items() for selector in self._selectors[workload.ref.namespace]
         )
 
 
+def workloads_among(item: Parsed, index: FleetIndex, objects: Sequence[Manifest]) -> dict[ObjectRef, Workload]:
+    """The policy's rules for each workload of the manifests."""
+    spec, found = item.document.spec, {}
+    listed = {one.ref: one for document in spec.workloads for one in workloads_of(index, document)}
+    for ref in (one.ref for one in objects):
+        if ref.workload is not None:
+            usual = workloads_alike(ref.kind, ref.namespace, [ref.name], spec.placement)
+            found[ref] = (
+                listed.get(ref.workload)
+                or workloads_of(index, usual.model_copy(update={"replicas": spec.replicas}))[0]
+            )
+    return found
+
+
 def binding_writers(
-    item: Parsed, index: FleetIndex, objects: Sequence[Manifest], written: Mapping[ObjectRef, Read]
+    item: Parsed,
+    workloads: Mapping[ObjectRef, Workload],
+    objects: Sequence[Manifest],
+    written: Mapping[ObjectRef, Read],
 ) -> Iterator[Problem]:
     """Warns of each single writer that a Service selects: the workloads that stay together with it run in its cluster alone."""
-    spec = item.document.spec
-    if spec.together is False:
+    if item.document.spec.together is False:
         return
-    listed = {one.ref: one for document in spec.workloads for one in workloads_of(index, document)}
     groups: dict[frozenset[str], list[tuple[Manifest, Workload]]] = defaultdict(list)
-    for manifest in objects:
-        ref = manifest.ref
-        if ref.workload is None or manifest.replicas == 0:
-            continue
-        usual = workloads_alike(ref.kind, ref.namespace, [ref.name], spec.placement)
-        workload = (
-            listed.get(ref.workload)
-            or workloads_of(index, usual.model_copy(update={"replicas": spec.replicas}))[0]
-        )
+    for manifest in (one for one in objects if one.ref in workloads and one.replicas != 0):
+        workload = workloads[manifest.ref]
         groups[frozenset(rule.cluster for rule in workload.placement)].append((manifest, workload))
     for clusters, group in groups.items():
         for manifest, workload in group if len(group) > 1 and len(clusters) > 1 else ():

@@ -1,0 +1,145 @@
+"""Suspends and resumes CronJobs. Before a resume it looks at all other clusters, and carries their last time over (I53)."""
+
+import asyncio
+from datetime import datetime
+
+from failover.controller.runs.apply_changes import apply_changes, done, settled
+from failover.controller.runs.raise_fence import FenceRaiser
+from failover.controller.state.context import Context
+from failover.execution.runs.step_gate import TARGET_ERROR, wait_began
+from failover.model.changes import CronJobChange
+from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep
+from failover.model.errors import TargetError
+from failover.model.ids import ClusterName
+from failover.model.journal import Entry, Run, StepFailed, StepState
+from failover.model.objects import ObjectRef
+from failover.model.plan import RunKind
+from failover.model.reasons import Refusal
+
+POLL_S, READ_S = 0.5, 3.0
+SETTLE_S = 1.0
+"""So long the CronJob controller may act on what it saw before the suspension."""
+
+
+class CronJobSteps:
+    def __init__(self, context: Context, fences: FenceRaiser) -> None:
+        self._context, self._fences = context, fences
+
+    async def change(self, run: Run, step: CronJobStep) -> None:
+        context, progress = self._context, run.steps[step.id]
+        state = await self._read(step.cluster, step.object)
+        if isinstance(state, str):
+            await self._block(run, step, TARGET_ERROR, f"it cannot be read: {state}")
+            return
+        context.blocked_steps.target_answers(run.id, [step.id])
+        reached, entries = state.due is not step.suspend, list[Entry]()
+        if progress.state is StepState.INTENDED and progress.intent is not None:
+            entries.append(settled(progress.intent, landed=reached, note=f"read back: {_word(state)}"))
+        if reached:
+            entries.append(done(step.id, f"it is {_word(state)}"))
+        elif not state.exists:
+            refusal = Refusal(
+                code="missing-object", sentence=f"{step.object} does not exist in {step.cluster}"
+            )
+            entries.append(StepFailed(step=step.id, refusal=refusal))
+        elif not step.suspend and run.plan.run_kind.answers_loss and step.cluster in run.plan.sources:
+            entries.append(done(step.id, f"{step.cluster} is lost as well"))
+        if entries:
+            await context.append([(run.id, one) for one in entries])
+        elif step.suspend:
+            await self._suspend(run, step, state)
+        else:
+            await self._resume(run, step, state)
+
+    async def _suspend(self, run: Run, step: CronJobStep, state: CronJobState) -> None:
+        """An owed suspension rests on readings that may be outdated, and must not end the last schedule."""
+        if run.plan.run_kind is RunKind.SUSPENSION:
+            others = await self._of_others(step)
+            if not any(one is None or one.due for one, _ in others.values()):
+                await self._context.append(
+                    [(run.id, done(step.id, "it is due nowhere else by now, and stays"))]
+                )
+                return
+        await self._send(run, step, state, None)
+
+    async def _resume(self, run: Run, step: CronJobStep, state: CronJobState) -> None:
+        others = await self._of_others(step)
+        for name, (other, answers) in others.items():
+            if (other is None or other.due) and (answers or name not in step.despite):
+                why = "is due" if answers else "may be due"
+                await self._block(run, step, "due-elsewhere", f"{step.object} {why} in {name}")
+                return
+        # Of a cluster that was never read, every time until now counts as run.
+        times = (one.last_schedule if one else self._context.now().wall for one, _ in others.values())
+        last = max(filter(None, times), default=None)
+        later = last is not None and (state.last_schedule is None or last > state.last_schedule)
+        await self._send(run, step, state, last if later else None)
+
+    async def _of_others(self, step: CronJobStep) -> dict[ClusterName, tuple[CronJobState | None, bool]]:
+        """The state in each other cluster, and whether that has answered just now. Otherwise it is the last one known."""
+        answers = await asyncio.gather(
+            *(self._read(name, step.object, with_jobs=True) for name in step.others)
+        )
+        return {
+            name: (self._context.observed.cron_job(name, step.object), False)
+            if isinstance(one, str)
+            else (one, True)
+            for name, one in zip(step.others, answers, strict=True)
+        }
+
+    async def _send(self, run: Run, step: CronJobStep, state: CronJobState, last: datetime | None) -> None:
+        if await self._fences.raise_fence(run, step.cluster, [step.id]):
+            change = CronJobChange(
+                cluster=step.cluster,
+                cluster_uid=self._context.observed.identities.get(step.cluster, ""),
+                object=step.object,
+                suspend=step.suspend,
+                resource_version=state.resource_version,
+                last_schedule=last,
+            )
+            await apply_changes(
+                self._context,
+                run,
+                [(step.id, change)],
+                parallel=1,
+                completed=lambda _, effect: [done(step.id, effect.after)],
+            )
+
+    async def observe(self, run: Run, step: WaitCronJobStep) -> None:
+        context = self._context
+        waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
+        state = await self._read(step.cluster, step.object, with_jobs=True)
+        runs = not isinstance(state, str) and state.forbids_overlap and state.running > 0
+        verdict = context.judgement.of_cluster(step.cluster)
+        lost = isinstance(state, str) and verdict is not None and verdict.kind.no_longer_serves
+        if waited_s >= SETTLE_S and not isinstance(state, str) and not runs:
+            await context.append([(run.id, done(step.id, "it holds up no other run"))])
+        elif lost or waited_s > step.deadline_s:
+            why = "it still runs" if runs else f"it cannot be read: {state}"
+            refusal = Refusal(code="job-runs", sentence=f"{step.reason}, but after {waited_s:.0f} s {why}")
+            await context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
+        else:
+            await context.ports.clock.sleep(POLL_S if waited_s < 10 * SETTLE_S else 4 * POLL_S)
+
+    async def _read(
+        self, cluster: ClusterName, ref: ObjectRef, *, with_jobs: bool = False
+    ) -> CronJobState | str:
+        """Its state, or why that cannot be read."""
+        observed, port = self._context.observed, self._context.ports.clusters.get(cluster)
+        if port is None or cluster in observed.identity_mismatches:
+            return f"{cluster} is not open"
+        try:
+            async with asyncio.timeout(READ_S):
+                state = await port.read_cron_job(ref, with_jobs=with_jobs)
+        except (TargetError, TimeoutError) as error:
+            return str(error) or "no answer in time"
+        observed.note_cron_job(cluster, state)
+        return state
+
+    async def _block(self, run: Run, step: CronJobStep, code: str, sentence: str) -> None:
+        self._context.block_step(run, step.id, Refusal(code=code, sentence=sentence))
+        await self._context.ports.clock.sleep(POLL_S)
+
+
+def _word(state: CronJobState) -> str:
+    return "due" if state.due else "suspended" if state.exists else "not there"

@@ -1,0 +1,79 @@
+"""Builds the requests that go with a change of replicas, and reads the answer."""
+
+from dataclasses import replace
+from typing import Any
+
+from failover.model.changes import ScaleChange
+from failover.model.errors import OutcomeUnknown
+from failover.model.inventory import WorkloadState
+from failover.model.policy import WorkloadRef
+
+
+def from_number_to_number(change: ScaleChange, uid: str) -> list[dict[str, Any]]:
+    """A JSON patch of a Scale that holds as long as it is this object, with the number that the change expects.
+
+    Controllers write the status of a new workload several times a second, and each time its `resourceVersion` moves. A server
+    leaves out `replicas` where it is 0.
+    """
+    before = {"replicas": change.before} if change.before else {}
+    return [
+        {"op": "test", "path": "/metadata/uid", "value": uid},
+        {"op": "test", "path": "/spec", "value": before},
+        {"op": "add", "path": "/spec/replicas", "value": change.after},
+    ]
+
+
+def after_scale(change: ScaleChange, answer: dict[str, Any], before: WorkloadState | None) -> WorkloadState:
+    """The workload after a scale request. The answer tells no readiness, so that is as last read (`before`).
+
+    A server leaves out `spec.replicas` where it is 0. Raises OutcomeUnknown for an answer that is no Scale: the request
+    was sent, so only a read-back can tell (I19).
+    """
+    try:
+        if answer.get("kind") != "Scale":
+            raise ValueError("no Scale")
+        wanted = int((answer.get("spec") or {}).get("replicas") or 0)
+        pods = int((answer.get("status") or {}).get("replicas") or 0)
+        version = str((answer.get("metadata") or {}).get("resourceVersion", ""))
+    except (ValueError, TypeError, AttributeError):
+        raise OutcomeUnknown(
+            f"{change.cluster}: the answer to the scale request is not a Scale object", target=change.cluster
+        ) from None
+    if wanted != change.after:
+        raise OutcomeUnknown(
+            f"{change.cluster}: {change.after} replicas were asked for, and the answer says {wanted}",
+            target=change.cluster,
+        )
+    before = before or WorkloadState(ref=change.workload, exists=True)
+    return replace(
+        before,
+        exists=True,
+        wanted=wanted,
+        ready=min(before.ready, wanted),
+        pods=pods,
+        settled=False,
+        resource_version=version,
+    )
+
+
+def scaled_event(ref: WorkloadRef, uid: str, message: str, now: str) -> dict[str, Any]:
+    return {
+        "apiVersion": "v1",
+        "kind": "Event",
+        "metadata": {"generateName": f"{ref.name}.failover-", "namespace": ref.namespace},
+        "involvedObject": {
+            "apiVersion": ref.api.api_version,
+            "kind": ref.object_kind,
+            "name": ref.name,
+            "namespace": ref.namespace,
+            "uid": uid,
+        },
+        "reason": "FailoverScaled",
+        "message": message[:1000],
+        "type": "Normal",
+        "source": {"component": "failover"},
+        "reportingComponent": "failover",
+        "firstTimestamp": now,
+        "lastTimestamp": now,
+        "count": 1,
+    }

@@ -1,0 +1,74 @@
+"""CronJobs that are due in one cluster of the fleet: their state, and the steps that move them."""
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import ClassVar
+
+from failover.model.ids import ApplicationName, ClusterName, StepId
+from failover.model.objects import ObjectRef
+from failover.model.phase import Phase
+
+DUE_ONCE = "failover/due-once"
+"""Annotation of a CronJob whose `spec.suspend` belongs to the moves."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CronJobState:
+    """One CronJob in one cluster. `marked`: it has `DUE_ONCE`. `by_others`: somebody else has set its `suspend`.
+
+    `last_schedule`: the latest time for which it has started a Job. `running`: its Jobs that have not ended.
+    """
+
+    ref: ObjectRef
+    exists: bool
+    marked: bool = False
+    suspended: bool = False
+    by_others: bool = False
+    forbids_overlap: bool = False
+    last_schedule: datetime | None = None
+    running: int = 0
+    resource_version: str = ""
+
+    @property
+    def due(self) -> bool:
+        return self.exists and not self.suspended
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CronJobStep:
+    """Suspend a CronJob, or give it the last time of the `others` and resume it.
+
+    `others`: the other clusters that may hold it. `despite`: those of them in which it may still be due, if they do not answer.
+    """
+
+    kind: ClassVar[str] = "cron-job"
+    id: StepId
+    application: ApplicationName
+    phase: Phase
+    cluster: ClusterName
+    object: ObjectRef
+    suspend: bool
+    others: tuple[ClusterName, ...] = ()
+    despite: tuple[ClusterName, ...] = ()
+    needs: tuple[StepId, ...] = ()
+    reason: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WaitCronJobStep:
+    """Wait until a suspended CronJob starts no more Jobs, and under `Forbid` until its Job has ended."""
+
+    kind: ClassVar[str] = "wait-cron-job"
+    id: StepId
+    application: ApplicationName
+    phase: Phase
+    cluster: ClusterName
+    object: ObjectRef
+    deadline_s: float = 3600.0
+    needs: tuple[StepId, ...] = ()
+    reason: str = ""
+
+
+def suspension_part_name(application: ApplicationName) -> ApplicationName:
+    """The part of a plan that suspends a CronJob in a returning cluster. It waits for no run of the application."""
+    return ApplicationName(f"cron-jobs/{application}")

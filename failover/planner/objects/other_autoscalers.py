@@ -1,0 +1,57 @@
+"""Keeps a deploy from taking replicas away that an autoscaler outside the manifests would bring back."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from failover.model.ids import ClusterName
+from failover.model.inventory import Autoscaler, autoscaler_text
+from failover.model.objects import ClusterObjects
+from failover.model.policy import Application
+from failover.model.reasons import Refusal
+from failover.model.text import some
+from failover.planner.division import Division
+from failover.planner.fleet_view import FleetView
+
+LEFTOVER = "leftover-autoscaler"
+
+
+def kept_by_autoscalers(
+    fleet: FleetView,
+    application: Application,
+    divisions: Sequence[Division],
+    readings: Mapping[ClusterName, ClusterObjects],
+) -> tuple[list[Division], list[Refusal]]:
+    """The divisions without such removals, and the reasons. One of ours that has left the manifests makes the deploy partial."""
+    found, refusals = [], []
+    for item in divisions:
+        ref = item.workload.ref
+        scalers = {
+            name: state.autoscaler
+            for name, after in item.after.items()
+            if (state := fleet.real_state(name, ref)) is not None and state.autoscaler is not None
+            if item.written is not None and 0 < after < item.before[name]
+        }
+        found.append(replace(item, after={**item.after, **{name: item.before[name] for name in scalers}}))
+        if scalers:
+            cluster, scaler = next(iter(scalers.items()))
+            head = f"{ref} keeps its replicas in {some(scalers)}: {autoscaler_text(ref.namespace, scaler.name)} would set them again"
+            ours = _is_ours(scaler, ref.namespace, readings.get(cluster))
+            remedy = (
+                f". It has left the manifests: `failover prune {application.name}` deletes it, and the next deploy sets the replicas"
+                if ours
+                else ". Take `replicas` out of the manifest, or delete the autoscaler"
+            )
+            refusals.append(
+                Refusal(
+                    code=LEFTOVER if ours else "autoscaler",
+                    sentence=head + remedy,
+                    application=application.name,
+                )
+            )
+    return found, refusals
+
+
+def _is_ours(scaler: Autoscaler, namespace: str, reading: ClusterObjects | None) -> bool:
+    text = autoscaler_text(namespace, scaler.name)
+    rows = reading.owned if reading is not None else ()
+    return any(f"{row.ref.kind.lower()}/{row.ref.namespace}/{row.ref.name}" == text for row in rows)

@@ -1,0 +1,94 @@
+"""Makes a PodDisruptionBudget follow the replicas that are divided among clusters.
+
+An absolute `minAvailable` counts on all replicas, and a cluster has only some: it would allow no disruption there. A share holds for
+any number, so no failover has to change it.
+"""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from failover.model.codec import canonical_json
+from failover.model.objects import Manifest, ObjectRef
+from failover.model.policy import Workload
+from failover.model.replicas import ReplicaMode
+from failover.policy.manifests.objects import Read
+from failover.policy.manifests.workloads import template_of
+from failover.policy.released import default_mode
+
+PERCENT_MAX = 50
+"""A budget that lets most pods of a fleet go would let all pods of one cluster go."""
+
+
+def with_shares(
+    manifests: Sequence[Manifest], written: Mapping[ObjectRef, Read], workloads: Mapping[ObjectRef, Workload]
+) -> Iterator[Manifest]:
+    """The manifests, in which each such budget over divided workloads has `maxUnavailable` of the same share."""
+    scaled = [one for one in manifests if one.ref in workloads]
+    for item in manifests:
+        spec = json.loads(item.body).get("spec") if item.ref.kind == "PodDisruptionBudget" else None
+        least = spec.get("minAvailable") if isinstance(spec, dict) and item.ref.group == "policy" else None
+        if spec is None or type(least) is not int or least <= 0 or spec.get("maxUnavailable") is not None:
+            yield item
+            continue
+        covered = [
+            one
+            for one in scaled
+            if one.ref.namespace == item.ref.namespace and one.replicas != 0
+            if _selects(spec.get("selector"), template_of(written[one.ref], written))
+        ]
+        divided = all(_is_divided(one, workloads[one.ref], several=len(scaled) > 1) for one in covered)
+        yield _as_share(item, least, sum(one.replicas or 0 for one in covered)) if covered and divided else item
+
+
+def _is_divided(manifest: Manifest, workload: Workload, *, several: bool) -> bool:
+    """An autoscaler's limits hold in each cluster, and a single writer has all its replicas in one."""
+    mode = workload.replicas or default_mode(manifest.replicas, manifest.traits, several=several)
+    return (
+        manifest.replicas is not None
+        and mode is ReplicaMode.DIVIDED
+        and len(workload.placement) > 1
+        and not workload.has_single_writer(by_volume=manifest.traits.single_writer)
+    )
+
+
+def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
+    """Kubernetes rounds the pods up, so the percent are rounded down. A cluster whose override sets a limit keeps that."""
+    share = f"{min(PERCENT_MAX, max(0, total - least) * 100 // total)}%"
+
+    def rewritten(body: str) -> str:
+        data = json.loads(body)
+        if data["spec"].get("minAvailable") != least or data["spec"].get("maxUnavailable") is not None:
+            return body
+        del data["spec"]["minAvailable"]
+        return canonical_json({**data, "spec": {**data["spec"], "maxUnavailable": share}})
+
+    said = f"minAvailable {least} of {total} replicas in all clusters becomes maxUnavailable {share} in each"
+    return replace(
+        budget,
+        body=rewritten(budget.body),
+        varied=tuple((cluster, rewritten(body)) for cluster, body in budget.varied),
+        traits=replace(budget.traits, rewritten=said),
+    )
+
+
+def _selects(selector: Any, workload: Read) -> bool:
+    """An empty selector takes all pods of its namespace."""
+    labels = workload.written.get("spec", "template", "metadata", "labels")
+    if not isinstance(selector, dict) or not isinstance(labels, dict):
+        return False
+    equal, terms = selector.get("matchLabels") or {}, selector.get("matchExpressions") or []
+    return (
+        isinstance(equal, dict)
+        and isinstance(terms, list)
+        and all(labels.get(key) == value for key, value in equal.items())
+        and all(isinstance(term, dict) and _holds(term, labels) for term in terms)
+    )
+
+
+def _holds(term: Mapping[str, Any], labels: Mapping[str, Any]) -> bool:
+    key, values = str(term.get("key")), term.get("values")
+    among = isinstance(values, list) and key in labels and labels[key] in values
+    answers = {"In": among, "NotIn": not among, "Exists": key in labels, "DoesNotExist": key not in labels}
+    return answers.get(str(term.get("operator")), False)

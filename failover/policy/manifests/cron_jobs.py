@@ -1,0 +1,57 @@
+"""Marks the CronJobs that are due in one cluster of the fleet, and warns of those about which the policy says nothing."""
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from failover.model.codec import canonical_json
+from failover.model.cron_jobs import DUE_ONCE
+from failover.model.objects import JobScope, Manifest, ObjectRef
+from failover.model.reasons import Problem
+from failover.policy.manifests.objects import Read
+
+
+def once_cron_jobs(
+    manifests: Sequence[Manifest],
+    scopes: Mapping[ObjectRef, JobScope],
+    written: Mapping[ObjectRef, Read],
+    *,
+    clusters: int,
+) -> tuple[set[ObjectRef], list[Problem]]:
+    """One that its manifest or an override suspends stays as that says. `clusters`: how many hold the manifests."""
+    found, warnings = set(), []
+    for item in (one for one in manifests if one.ref.is_cron_job):
+        suspended = {_is_suspended(body) for body in (item.body, *(body for _, body in item.varied))}
+        sentence = ""
+        if scopes.get(item.ref) is JobScope.ONCE and suspended == {False}:
+            found.add(item.ref)
+        elif scopes.get(item.ref) is JobScope.ONCE and len(suspended) > 1:
+            sentence = "is due where `overrides` say, and follows no move: take their `spec.suspend` out"
+        elif item.ref not in scopes and suspended != {True} and clusters != 1:
+            sentence = (
+                "runs in every cluster of the placement, each time that it is due: say `jobs: once` or `jobs: each` in the "
+                f"Application, or `jobs: {{{item.ref.name}: once}}` for this CronJob alone"
+            )
+        if sentence:
+            warnings.append(written[item.ref].written.problem(("kind",), sentence, warning=True))
+    return found, warnings
+
+
+def due_once(cron_job: Manifest) -> Manifest:
+    """The mark in its body tells an apply to leave `suspend` to the moves."""
+
+    def marked(body: str) -> str:
+        data = json.loads(body)
+        data["metadata"]["annotations"] = {**(data["metadata"].get("annotations") or {}), DUE_ONCE: "true"}
+        return canonical_json(data)
+
+    return replace(
+        cron_job,
+        body=marked(cron_job.body),
+        varied=tuple((cluster, marked(body)) for cluster, body in cron_job.varied),
+        traits=replace(cron_job.traits, due_once=True),
+    )
+
+
+def _is_suspended(body: str) -> bool:
+    return bool((json.loads(body).get("spec") or {}).get("suspend"))

@@ -1,0 +1,78 @@
+"""Decides which objects of the manifests are workloads, where their kind alone does not say it."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from failover.model.objects import ObjectRef, object_of
+from failover.model.reasons import Problem
+from failover.policy.compile import Parsed
+from failover.policy.manifests.objects import Read
+from failover.policy.placing import refs_of
+
+Objects = Mapping[ObjectRef, Read]
+
+
+def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, Read], list[Problem]]:
+    """The objects, whose references tell the kinds that `workloads` names, and the holders of a Rollout's template."""
+    named = {object_of(ref): ref for one in item.document.spec.workloads for ref in refs_of(one)}
+    holders = {holder: read for read in objects.values() if (holder := template_holder(read)) is not None}
+    found, problems = {}, []
+    for ref, read in objects.items():
+        scaled = named[ref].custom if ref in named else None
+        if scaled is not None or ref in holders:
+            ref = replace(ref, scaled=scaled, template_only=ref in holders)
+            read = replace(read, ref=ref)
+        found[ref] = read
+        if ref in holders:
+            problems += _of_holder(read, holders[ref], is_named=ref in named)
+    return found, [*problems, *_run_whole(found)]
+
+
+def template_holder(read: Read) -> ObjectRef | None:
+    """The object of a Rollout's `workloadRef`."""
+    workload, target = read.ref.workload, read.written.get("spec", "workloadRef")
+    if workload is None or not workload.is_rollout or not isinstance(target, dict):
+        return None
+    kind, name = str(target.get("kind")), str(target.get("name"))
+    return ObjectRef(group="apps" * (kind != "PodTemplate"), kind=kind, namespace=read.ref.namespace, name=name)
+
+
+def template_of(workload: Read, objects: Objects) -> Read:
+    """The object with the template of a workload's pods: itself, unless it names another of these."""
+    holder = template_holder(workload)
+    return workload if holder is None else objects.get(holder, workload)
+
+
+def _of_holder(holder: Read, rollout: Read, *, is_named: bool) -> Iterator[Problem]:
+    if is_named:
+        sentence = f"{holder.ref} only holds the template of {rollout.ref}: list that under workloads in its place"
+        yield holder.written.problem((), sentence)
+    kept = rollout.written.get("spec", "workloadRef", "scaleDown") in (None, "never")
+    if kept and holder.ref.kind != "PodTemplate" and holder.written.get("spec", "replicas") != 0:
+        sentence = (
+            f"{holder.ref} holds the template of {rollout.ref}, so failover never scales it, and its own pods run in every "
+            "cluster: give it `replicas: 0`"
+        )
+        yield holder.written.problem((), sentence, warning=True)
+
+
+def _run_whole(objects: Objects) -> Iterator[Problem]:
+    """Warns of custom resources that have replicas, and are no workloads."""
+    scalable = {
+        (read.written.get("spec", "group"), read.written.get("spec", "names", "kind"))
+        for ref, read in objects.items()
+        if ref.kind == "CustomResourceDefinition" and _has_scale(read.written.get("spec", "versions"))
+    }
+    for ref, read in objects.items():
+        counted = isinstance(read.written.get("spec", "replicas"), int) or (ref.group, ref.kind) in scalable
+        if counted and ref.is_custom and ref.workload is None:
+            sentence = (
+                f"{ref} is no workload: it runs whole in each cluster, and a loss replaces none of its replicas. If it has a "
+                "`scale` subresource and holds no data, list it under workloads with its kind and apiVersion"
+            )
+            yield read.written.problem(("kind",), sentence, warning=True)
+
+
+def _has_scale(versions: object) -> bool:
+    listed = (one for one in versions if isinstance(one, dict)) if isinstance(versions, list) else ()
+    return any(isinstance(parts := one.get("subresources"), dict) and "scale" in parts for one in listed)
