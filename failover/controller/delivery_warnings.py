@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from failover.model.delivery import REPLICAS_IGNORED, Delivery, Evidence, Tool
 from failover.kube.scaled_objects import GROUP, KIND
-from failover.model.inventory import SCALED_OBJECT, limit_fields, WorkloadState
+from failover.model.delivery import REPLICAS_IGNORED, Delivery, Evidence, Tool
+from failover.model.inventory import SCALED_OBJECT, WorkloadState, limit_fields
 
 SOURCES = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),

@@ -9,7 +9,14 @@ from failover.kube import scaled_objects as keda
 from failover.kube.apply.ready_rules import readiness_of
 from failover.kube.delivery import delivery_of
 from failover.kube.pod_requests import template_requests
-from failover.model.inventory import PROGRESS_DEADLINE_S, RESTARTED_FOR, SCALED_OBJECT, Autoscaler, WorkloadState, limit_fields
+from failover.model.inventory import (
+    PROGRESS_DEADLINE_S,
+    RESTARTED_FOR,
+    SCALED_OBJECT,
+    Autoscaler,
+    WorkloadState,
+    limit_fields,
+)
 from failover.model.objects import Progress, Readiness, object_of
 from failover.model.policy import WorkloadRef
 
@@ -97,7 +104,9 @@ def workload_state(
 def pod_template(item: dict[str, Any]) -> dict[str, Any]:
     """Empty for a kind that keeps none in the usual place."""
     found = (item.get("spec") or {}).get("template")
-    usual = isinstance(found, dict) and (item.get("apiVersion", "apps/v1") == "apps/v1" or _has_containers(found))
+    usual = isinstance(found, dict) and (
+        item.get("apiVersion", "apps/v1") == "apps/v1" or _has_containers(found)
+    )
     return found if usual and found is not None else {}
 
 

@@ -10,13 +10,13 @@ from typing import Any
 from msgspec import Struct, json
 from msgspec.structs import replace
 
+from failover.kube.argo_rollouts import POD_HASH
 from failover.kube.shapes import AdmittedSpec, Condition, ContainerStatus, Owner, Pod, PodMetadata, PodStatus
 from failover.model.inventory import WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
-from failover.model.workload_kinds import ROLLOUT
-from failover.kube.argo_rollouts import POD_HASH
 from failover.model.text import one_line
 from failover.model.time import Now
+from failover.model.workload_kinds import ROLLOUT
 
 STARTS_NORMALLY = frozenset({None, "", "ContainerCreating", "PodInitializing"})
 """Reasons of a waiting container with which nothing is wrong."""
@@ -253,7 +253,9 @@ def _owners(namespace: str, owners: list[Owner], template: str, *, of_rollout: b
             continue
         if owner.kind == "ReplicaSet" and template and owner.name.endswith(f"-{template}"):
             name = owner.name.removesuffix(f"-{template}")
-            yield WorkloadRef(object_kind=ROLLOUT if of_rollout else "Deployment", namespace=namespace, name=name)
+            yield WorkloadRef(
+                object_kind=ROLLOUT if of_rollout else "Deployment", namespace=namespace, name=name
+            )
         yield WorkloadRef(object_kind=owner.kind, namespace=namespace, name=owner.name)
 
 

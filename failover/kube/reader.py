@@ -268,7 +268,9 @@ class Reader:
         for ref, item in group.items.items():
             if ref.is_rollout and isinstance(item, dict) and (holder := holder_path(item)):
                 with suppress(NotFound, Forbidden):
-                    group.items[ref] = with_template(item, await self._transport.get(holder, timeout_s=timeout_s))
+                    group.items[ref] = with_template(
+                        item, await self._transport.get(holder, timeout_s=timeout_s)
+                    )
         if any(isinstance(item, dict) for item in group.items.values()):
             group.autoscalers = await self._list(autoscaler_path(first.namespace), timeout_s)
             group.autoscalers += await self._scaled_objects(first.namespace, timeout_s, always=always)

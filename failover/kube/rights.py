@@ -5,12 +5,12 @@ from enum import StrEnum
 
 from failover.kube.access import Access, in_words, words_of
 from failover.kube.argo_rollouts import holder_of
-from failover.kube.scaled_objects import KIND
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.kube.objects import object_path, path_of_autoscaler
 from failover.kube.reader import Reader
+from failover.kube.scaled_objects import KIND
 from failover.model.errors import Conflict, FencedOff, TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import RightProblem, WorkloadState, limit_fields

@@ -5,13 +5,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from failover.kube.argo_rollouts import holder_of, with_template
 from failover.kube.fence import FENCE_NAMESPACE
 from failover.kube.granting import RBAC
 from failover.kube.owner import OwnedCluster
 from failover.model.policy import WorkloadRef
 from failover.model.rbac import rules_of
 from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT
-from failover.kube.argo_rollouts import holder_of, with_template
 
 Item = Mapping[str, Any]
 SYSTEM = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMESPACE})
@@ -80,12 +80,14 @@ async def survey(cluster: OwnedCluster) -> list[Running]:
         api = DEFAULT_KINDS[kind]
         for item in await cluster.items(f"/apis/{api.api_version}/{api.plural}") or ():
             if (namespace := item["metadata"]["namespace"]) not in SYSTEM:
-                items[WorkloadRef(object_kind=kind, namespace=namespace, name=item["metadata"]["name"])] = item
+                items[WorkloadRef(object_kind=kind, namespace=namespace, name=item["metadata"]["name"])] = (
+                    item
+                )
     holders = set()
-    for ref, item in items.items():
-        if ref.is_rollout and (held := holder_of(item)):
+    for ref, rollout in items.items():
+        if ref.is_rollout and (held := holder_of(rollout)):
             holders.add(holder := WorkloadRef(object_kind=held[0], namespace=ref.namespace, name=held[1]))
-            items[ref] = with_template(item, items[holder]) if holder in items else item
+            items[ref] = with_template(rollout, items[holder]) if holder in items else rollout
     return [
         Running(
             ref=ref,

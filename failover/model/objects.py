@@ -118,7 +118,9 @@ class ObjectRef:
         kind = self.scaled or DEFAULT_KINDS.get(self.kind)
         if kind is None or kind.group != self.group or self.template_only:
             return None
-        return WorkloadRef(object_kind=self.kind, namespace=self.namespace, name=self.name, custom=self.scaled)
+        return WorkloadRef(
+            object_kind=self.kind, namespace=self.namespace, name=self.name, custom=self.scaled
+        )
 
 
 def object_of(workload: WorkloadRef) -> ObjectRef:

@@ -83,7 +83,9 @@ class WorkloadDocument(Document):
     api_version: Annotated[str, Field(pattern=r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$")] | None = Field(
         None, description="Of another kind, required: such as `apps.kruise.io/v1alpha1`."
     )
-    plural: Name | None = Field(None, description="Of another kind: its resource. Default: guessed from `kind`.")
+    plural: Name | None = Field(
+        None, description="Of another kind: its resource. Default: guessed from `kind`."
+    )
     replicas_field: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9]*$")] = Field(
         "replicas", description="Of another kind: the key of its `spec` that its `scale` subresource sets."
     )

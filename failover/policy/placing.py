@@ -15,9 +15,9 @@ from failover.model.policy import (
     Writers,
 )
 from failover.model.replicas import ReplicaMode
-from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind, guessed_plural
 from failover.model.resources import Resources
 from failover.model.schedule import Window
+from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind, guessed_plural
 from failover.policy.documents import PlacementDocument, WindowDocument, WorkloadDocument
 from failover.policy.fields import smallest_units
 from failover.policy.fleet_index import FleetIndex, Placed
@@ -120,7 +120,10 @@ def refs_of(document: WorkloadDocument) -> list[WorkloadRef]:
     is_usual = usual is not None and group in ("", usual.group)
     return [
         WorkloadRef(
-            object_kind=document.kind, namespace=document.namespace, name=name, custom=None if is_usual else custom
+            object_kind=document.kind,
+            namespace=document.namespace,
+            name=name,
+            custom=None if is_usual else custom,
         )
         for name in (document.name, *document.names)
         if name

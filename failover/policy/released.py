@@ -55,7 +55,9 @@ def _unnamed(application: Application, ref: WorkloadRef) -> Workload:
 
 def default_mode(replicas: int | None, traits: Traits, *, several: bool) -> ReplicaMode:
     """`several`: its manifests have other workloads too."""
-    return ReplicaMode.EACH if traits.replicas_left_out or (several and replicas == 1) else ReplicaMode.DIVIDED
+    return (
+        ReplicaMode.EACH if traits.replicas_left_out or (several and replicas == 1) else ReplicaMode.DIVIDED
+    )
 
 
 def _released(item: WantedObject, *, several: bool) -> ReleasedWorkload:

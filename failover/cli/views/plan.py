@@ -8,8 +8,8 @@ from failover.cli.refusals import refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, workload
 from failover.cli.views.objects import object_changes
-
 from failover.model.inventory import autoscaler_text, limit_fields
+
 Row = dict[str, Any]
 
 
@@ -141,9 +141,7 @@ def _autoscalers(application: str, steps: list[Row]) -> Iterator[str]:
             limits = f"{least} {step['before']} -> {step['after']}"
             if step["autoscaler_max"] is not None:
                 before = step.get("autoscaler_max_before")
-                limits += (
-                    f", {most} {f'{before} -> ' if before is not None else ''}{step['autoscaler_max']}"
-                )
+                limits += f", {most} {f'{before} -> ' if before is not None else ''}{step['autoscaler_max']}"
             yield f"~ {step['cluster']} {name}: {limits}"
 
 

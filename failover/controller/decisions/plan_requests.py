@@ -26,6 +26,8 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
     except ValueError:
         kinds = ", ".join(RunKind)
         raise UsageError(f"there is no kind of run {request.kind!r}; there are {kinds}") from None
+    if kind is RunKind.SUSPENSION:
+        raise UsageError("a CronJob that is due twice is suspended by itself, or by `failover sync`")
     if kind.about_database:
         return _of_database(context, kind, request, by_person=not is_automatic(actor))
     fleet = context.policy.fleet

@@ -96,6 +96,7 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     # single changes of other objects
     ("not-ours", "I31", BY_NAME, "only objects that failover created or adopted are changed"),
     ("conflict", "I31", BY_NAME, "fields that belong to another manager stay as they are"),
+    ("due-elsewhere", "I53", FIRM, "a `once` CronJob is resumed only while no other cluster that answers has it due"),
     ("absence", "I36", FIRM, "only a person's command deletes objects: removing a file or an entry stops and deletes nothing"),
     ("data", "I36", BY_NAME, "objects that hold data are deleted only with `--with-data`"),
     ("soak", "I38", BY_NAME, "a changed version serves in one cluster for `soak` before others get it, region by region"),

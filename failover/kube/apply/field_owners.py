@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping
 from functools import reduce
 from typing import Any
 
-from failover.kube.fence import EPOCH_ANNOTATION
 from failover.kube.argo_rollouts import CONTROLLER
+from failover.kube.fence import EPOCH_ANNOTATION
 from failover.model.workload_kinds import ROLLOUT
 
 FieldSet = Mapping[str, Any]
@@ -35,6 +35,8 @@ def is_our_patch(entry: Mapping[str, Any]) -> bool:
     return manager_of(entry) == (MANAGER, "Update") and bool(
         without_paths(entry.get("fieldsV1") or {}, [epoch])
     )
+
+
 def gives_way(manager: str, item: Mapping[str, Any]) -> bool:
     """Whether an apply of this object takes fields from this manager without a person's word."""
     return is_own(manager) or (manager, item.get("kind")) == (CONTROLLER, ROLLOUT)

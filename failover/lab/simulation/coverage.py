@@ -52,6 +52,7 @@ ENFORCED_EARLIER = {
     "conflict": "the step looks at the object before, and fails there",
     "one-writer": "the planner and the waits have seen the other members stopped before",
     "discard": "automation plans no rejoin, and no new source for a member with writes of its own",
+    "due-elsewhere": "the plan suspends it first, and the step waits for that",
     "absence": "the planner takes replicas only from workloads that the manifests name",
     **dict.fromkeys(
         (

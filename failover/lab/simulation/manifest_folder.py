@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from failover.model.codec import canonical_json
+from failover.model.cron_jobs import DUE_ONCE
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import Manifest, Manifests, ObjectRef, Traits, object_of
 from failover.model.resources import Resources
@@ -17,6 +18,8 @@ SETTINGS = ObjectRef(group="", kind="ConfigMap", namespace="shop", name="setting
 TOKEN = ObjectRef(group="", kind="Secret", namespace="shop", name="token")
 ENTRANCE = ObjectRef(group="", kind="Service", namespace="shop", name="web")
 SERVER = object_of(WEB)
+INVOICES = ObjectRef(group="batch", kind="CronJob", namespace="shop", name="invoices")
+"""It is due in one cluster."""
 ANNEX = ObjectRef(group="", kind="Namespace", namespace="", name="annex")
 NOTES = ObjectRef(group="", kind="ConfigMap", namespace="annex", name="notes")
 """A second namespace and its one object, which the folder holds only for a while."""
@@ -28,6 +31,7 @@ PLURALS = {
     TOKEN: "secrets",
     ENTRANCE: "services",
     SERVER: "deployments",
+    INVOICES: "cronjobs",
 }
 """All objects of the application, in the order of creation."""
 REQUESTS = Resources(cpu_m=100, memory=128 << 20)
@@ -70,11 +74,11 @@ class ManifestFolder:
         objects = tuple(
             Manifest(
                 ref=ref,
-                api_version="apps/v1" if ref.group else "v1",
+                api_version=_api_version(ref),
                 body=canonical_json(self._body(ref)),
                 replicas=self.replicas if ref == SERVER else None,
                 requests=REQUESTS,
-                traits=Traits(selected=ref == SERVER and ENTRANCE not in self.missing),
+                traits=Traits(selected=ref == SERVER and ENTRANCE not in self.missing, due_once=ref == INVOICES),
             )
             for ref in PLURALS
             if ref not in self.missing
@@ -82,9 +86,9 @@ class ManifestFolder:
         return {SHOP: Manifests(application=SHOP, objects=objects, clusters=self.clusters)}
 
     def _body(self, ref: ObjectRef) -> dict[str, Any]:
-        metadata = {"name": ref.name} | ({"namespace": ref.namespace} if ref.namespace else {})
-        api_version = "apps/v1" if ref.group else "v1"
-        return {"apiVersion": api_version, "kind": ref.kind, "metadata": metadata, **self.contents(ref)}
+        metadata: dict[str, Any] = {"name": ref.name} | ({"namespace": ref.namespace} if ref.namespace else {})
+        metadata |= {"annotations": {DUE_ONCE: "true"}} if ref == INVOICES else {}
+        return {"apiVersion": _api_version(ref), "kind": ref.kind, "metadata": metadata, **self.contents(ref)}
 
     def contents(self, ref: ObjectRef) -> dict[str, Any]:
         """The object without its kind and its metadata."""
@@ -95,6 +99,8 @@ class ManifestFolder:
             return {"type": "Opaque", "data": {"token": self.secret(self.version)}}
         if ref == ENTRANCE:
             return {"spec": {"selector": labels, "ports": [{"name": "http", "port": 80, "protocol": "TCP"}]}}
+        if ref == INVOICES:
+            return {"spec": {"schedule": "0 3 * * *", "concurrencyPolicy": "Forbid"}}
         if ref == SERVER:
             container = {
                 "name": "web",
@@ -104,3 +110,7 @@ class ManifestFolder:
             template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
             return {"spec": {"selector": {"matchLabels": labels}, "template": template}}
         return {}
+
+
+def _api_version(ref: ObjectRef) -> str:
+    return f"{ref.group}/v1" if ref.group else "v1"

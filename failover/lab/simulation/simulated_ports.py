@@ -238,6 +238,8 @@ class SimClusterPort(TwinCluster):
     def _execute(
         self, permit: Permit, method: str, path: str, body: Any, content_type: str
     ) -> dict[str, Any]:
+        if content_type == MERGE and "suspend" in body.get("spec", {}):
+            return self._set_suspend(permit, path, body)
         if content_type == MERGE:  # the second half of a forced apply: who owns its fields
             return super()._execute(permit, method, path, body, content_type)
         objects, key = self._target.objects, address_of(path).key
@@ -256,6 +258,30 @@ class SimClusterPort(TwinCluster):
             raise
         note()
         return item
+
+    def _set_suspend(self, permit: Permit, path: str, body: Any) -> dict[str, Any]:
+        objects, key = self._target.objects, address_of(path).key
+        before = objects.find(key)
+        try:
+            return super()._execute(permit, "PATCH", path, body, MERGE)
+        finally:
+            if before is not None and objects.find(key) != before:
+                self._sim.note(
+                    trace.Applied(
+                        at=self._sim.mono,
+                        holder=self._process.holder,
+                        target=self.name,
+                        kind="cron-job",
+                        intent=permit.intent,
+                        epoch=int(permit.epoch),
+                        expected=not body["spec"]["suspend"],
+                        seen=before["spec"]["suspend"],
+                        after=body["spec"]["suspend"],
+                        workload=path.partition("?")[0],
+                        leased_until=self._sim.leased_until(self._process, permit.epoch),
+                        durable=self._sim.is_durable(permit.intent),
+                    )
+                )
 
     def _note_object(
         self, permit: Permit, path: str, before: object, after: object, deleted: tuple[dict[str, Any], ...]

@@ -132,7 +132,9 @@ class ClusterSteps:
         target = object_of(workload)
         own = tuple(step.id for step in self.applies if step.object == target)
         # A ScaledObject is created paused, and the first replicas end that.
-        scalers = tuple(step.id for step in self.applies if step.object.kind == "ScaledObject" and not resident)
+        scalers = tuple(
+            step.id for step in self.applies if step.object.kind == "ScaledObject" and not resident
+        )
         return (*(own or (self.early if resident and self.served else self.workloads)), *scalers)
 
 

@@ -16,7 +16,9 @@ from failover.policy.fields import closest, shown
 from failover.policy.files import CHART
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.manifests import hooks, namespaces
+from failover.policy.manifests.budgets import with_shares
 from failover.policy.manifests.configuration import with_configuration
+from failover.policy.manifests.cron_jobs import due_once, once_cron_jobs
 from failover.policy.manifests.exports import without_server_fields
 from failover.policy.manifests.folder import files_of, folder_of, wrong_folder
 from failover.policy.manifests.jobs import job_scopes
@@ -28,8 +30,6 @@ from failover.policy.manifests.replicas import autoscaled, replicas_of
 from failover.policy.manifests.sources import Render, marker_of
 from failover.policy.manifests.traits import Relations, binding_writers, workloads_among
 from failover.policy.manifests.webhooks import find_webhooks
-from failover.policy.manifests.budgets import with_shares
-from failover.policy.manifests.cron_jobs import due_once, once_cron_jobs
 from failover.policy.manifests.workloads import template_holder, with_roles
 from failover.policy.marked import Path_
 from failover.policy.placing import placed_of, runs_in_many
@@ -86,7 +86,9 @@ def assemble(item: Parsed, index: FleetIndex | None, root: Path, render: Render 
     if not made.problems:
         workloads = workloads_among(item, index, objects)
         made.warnings += binding_writers(item, workloads, objects, made.written)
-        objects = [due_once(one) if one.ref in once else one for one in with_shares(objects, made.written, workloads)]
+        objects = [
+            due_once(one) if one.ref in once else one for one in with_shares(objects, made.written, workloads)
+        ]
         marked = (
             *with_configuration(objects, made.clusters),
             *namespaces.added_namespace(item, made.written),

@@ -39,7 +39,9 @@ def with_shares(
             if _selects(spec.get("selector"), template_of(written[one.ref], written))
         ]
         divided = all(_is_divided(one, workloads[one.ref], several=len(scaled) > 1) for one in covered)
-        yield _as_share(item, least, sum(one.replicas or 0 for one in covered)) if covered and divided else item
+        yield (
+            _as_share(item, least, sum(one.replicas or 0 for one in covered)) if covered and divided else item
+        )
 
 
 def _is_divided(manifest: Manifest, workload: Workload, *, several: bool) -> bool:

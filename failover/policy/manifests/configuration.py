@@ -11,7 +11,12 @@ from failover.model.references import configuration_of
 
 ANNOTATION = "failover/configuration"
 """Of a pod template: a digest of the configuration that its pods were started with."""
-REPLACES_PODS = (("apps", "Deployment"), ("apps", "StatefulSet"), ("apps", "DaemonSet"), ("argoproj.io", "Rollout"))
+REPLACES_PODS = (
+    ("apps", "Deployment"),
+    ("apps", "StatefulSet"),
+    ("apps", "DaemonSet"),
+    ("argoproj.io", "Rollout"),
+)
 """Kinds that replace their pods when the template changes. A ReplicaSet keeps those that it has."""
 
 
@@ -21,9 +26,7 @@ def with_configuration(
     """The manifests, with the mark in each pod template that uses a ConfigMap or Secret of the same manifests."""
     held = {item.ref: item for item in manifests if item.ref.kind in ("ConfigMap", "Secret")}
     return tuple(
-        _marked(item, held, clusters)
-        if held and (item.ref.group, item.ref.kind) in REPLACES_PODS
-        else item
+        _marked(item, held, clusters) if held and (item.ref.group, item.ref.kind) in REPLACES_PODS else item
         for item in manifests
     )
 

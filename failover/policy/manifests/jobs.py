@@ -31,7 +31,9 @@ def job_scopes(
     for name in sorted(told.keys() - {OTHERS, *names, *jobs.values()}) if whole else ():
         near = did_you_mean(name, jobs.values() if "/" in name else names) or ", which hold none: take it out"
         problems.append(
-            item.marked.problem((*_AT, name), f"{shown(name)} is no Job or CronJob of the manifests{near}", key=True)
+            item.marked.problem(
+                (*_AT, name), f"{shown(name)} is no Job or CronJob of the manifests{near}", key=True
+            )
         )
     if untold := [full for ref, full in jobs.items() if ref.is_job and ref not in scopes]:
         left = some(untold, 3)

@@ -62,7 +62,9 @@ class Relations:
         )
 
 
-def workloads_among(item: Parsed, index: FleetIndex, objects: Sequence[Manifest]) -> dict[ObjectRef, Workload]:
+def workloads_among(
+    item: Parsed, index: FleetIndex, objects: Sequence[Manifest]
+) -> dict[ObjectRef, Workload]:
     """The policy's rules for each workload of the manifests."""
     spec, found = item.document.spec, {}
     listed = {one.ref: one for document in spec.workloads for one in workloads_of(index, document)}

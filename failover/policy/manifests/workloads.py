@@ -16,7 +16,7 @@ def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, Read], l
     """The objects, whose references tell the kinds that `workloads` names, and the holders of a Rollout's template."""
     named = {object_of(ref): ref for one in item.document.spec.workloads for ref in refs_of(one)}
     holders = {holder: read for read in objects.values() if (holder := template_holder(read)) is not None}
-    found, problems = {}, []
+    found, problems = {}, list[Problem]()
     for ref, read in objects.items():
         scaled = named[ref].custom if ref in named else None
         if scaled is not None or ref in holders:
@@ -34,7 +34,9 @@ def template_holder(read: Read) -> ObjectRef | None:
     if workload is None or not workload.is_rollout or not isinstance(target, dict):
         return None
     kind, name = str(target.get("kind")), str(target.get("name"))
-    return ObjectRef(group="apps" * (kind != "PodTemplate"), kind=kind, namespace=read.ref.namespace, name=name)
+    return ObjectRef(
+        group="apps" * (kind != "PodTemplate"), kind=kind, namespace=read.ref.namespace, name=name
+    )
 
 
 def template_of(workload: Read, objects: Objects) -> Read:
@@ -45,7 +47,9 @@ def template_of(workload: Read, objects: Objects) -> Read:
 
 def _of_holder(holder: Read, rollout: Read, *, is_named: bool) -> Iterator[Problem]:
     if is_named:
-        sentence = f"{holder.ref} only holds the template of {rollout.ref}: list that under workloads in its place"
+        sentence = (
+            f"{holder.ref} only holds the template of {rollout.ref}: list that under workloads in its place"
+        )
         yield holder.written.problem((), sentence)
     kept = rollout.written.get("spec", "workloadRef", "scaleDown") in (None, "never")
     if kept and holder.ref.kind != "PodTemplate" and holder.written.get("spec", "replicas") != 0:

@@ -5,6 +5,7 @@ it catches (`tests/simulation/mutants`): without one, nothing shows that the ora
 """
 
 from .base import Oracle, Violation
+from .cron_jobs import DueOnce
 from .databases import DATABASES
 from .dns import DNS
 from .evidence import EVIDENCE
@@ -37,6 +38,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     *EXECUTION,
     *PEOPLE,
     *OBJECTS,
+    DueOnce,
     *TOGETHER,
     *RESULTS,
     *INTENDED,

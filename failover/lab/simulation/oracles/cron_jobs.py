@@ -1,0 +1,72 @@
+"""The oracle of I53: where the CronJob that runs once in the fleet is due."""
+
+from collections.abc import Sequence
+
+from failover.lab.simulation import trace
+from failover.lab.simulation.fleet import WEB
+from failover.lab.simulation.manifest_folder import INVOICES
+from failover.lab.simulation.simulated_targets import key_of
+from failover.lab.simulation.world import SimulatedWorld
+from failover.model.ids import ClusterName
+
+from .base import Oracle, Runs
+
+RETURNED_S = 15.0
+"""A cluster that has answered for a shorter time may have been silent when the controller looked."""
+SLOW_S = 1.0
+
+
+class DueOnce(Oracle):
+    """A cluster that returns is due until the controller has seen it, which nothing can prevent. That must be over at the end."""
+
+    invariant, about = (
+        "I53",
+        "a `once` CronJob is never resumed beside another that we can reach, and is due in one cluster once the fleet has settled",
+    )
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.silent_at: dict[ClusterName, float] = {}
+
+    def see(self, event: trace.Event) -> None:
+        if self.world.folder is None:
+            return
+        self.silent_at |= {name: event.at for name in self.world.clusters if not self._answers(name)}
+        if isinstance(event, trace.Applied) and event.kind == "cron-job" and not event.after:
+            others = [name for name in self._due_in_reach() if name != event.target]
+            self.must(not others, event.at, f"{event.intent} resumes {INVOICES}, which is due in {others}")
+
+    def finish(self) -> None:
+        if self.world.folder is not None and not self.world.lost_runs:
+            due = self._due_in_reach()
+            self.must(len(due) <= 1, self.world.mono, f"{INVOICES} is due in {due}")
+
+    def unsettled(self) -> list[str]:
+        if self.world.folder is None or not any(self._find(name) for name in self._members()):
+            return []
+        due = [name for name in self._members() if self._is_due(name)]
+        serves = len(due) == 1 and self.world.ready(due[0], WEB)
+        return [] if serves else [f"{INVOICES} is due in {due}, and not in one cluster that serves"]
+
+    def settled(self, typed: Sequence[str]) -> None:
+        wrong = self.unsettled()
+        self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after {list(typed)}")
+
+    def _members(self) -> list[ClusterName]:
+        return [name for name in self.world.clusters if name not in self.world.left_out]
+
+    def _answers(self, name: ClusterName) -> bool:
+        api, acting = self.world.clusters[name].api, self.world.acting
+        troubled = api.has("local") or api.top("slow", 0.0) >= SLOW_S or acting is None or acting.cut_off
+        return self.world.control_is_up(name) and not troubled
+
+    def _due_in_reach(self) -> list[ClusterName]:
+        since = self.world.mono - RETURNED_S
+        return [name for name in self._members() if self._is_due(name) and self.silent_at.get(name, 0.0) < since]
+
+    def _find(self, name: ClusterName) -> bool:
+        return self.world.clusters[name].objects.find(key_of(INVOICES)) is not None
+
+    def _is_due(self, name: ClusterName) -> bool:
+        item = self.world.clusters[name].objects.find(key_of(INVOICES))
+        return item is not None and not item["spec"].get("suspend")
