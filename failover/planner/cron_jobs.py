@@ -16,6 +16,8 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.objects.residents import is_resident
 from failover.planner.steps.builder import ApplicationSteps, ids, with_their_needs
 
+HELD, NOTED = "cron-job", "cron-job-noted"
+"""Codes of `CronJobMove.held`. Only the first makes a run partial."""
 LEAVING = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
 
 
@@ -131,21 +133,21 @@ def _move(
     if able and (home is None or (fleet.returns and able[0] in fleet.sources)):
         home = able[0]
     if not due and (by_hand := _suspended_by_hand(fleet, states)):
-        return CronJobMove(
-            ref=ref, held=_held(release, "cron-job-suspended", f"{ref} stays suspended: {by_hand}")
-        )
+        return CronJobMove(ref=ref, held=_held(release, NOTED, f"{ref} stays suspended: {by_hand}"))
     if home is None:
         leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING
         sentence = (
             f"{ref} stays in {some(due)}: no other cluster that serves {release.application} can take it"
         )
-        return CronJobMove(ref=ref, held=_held(release, "cron-job", sentence) if leaves else None)
+        return CronJobMove(ref=ref, held=_held(release, HELD, sentence) if leaves else None)
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
     lost = [name for name in unsure if _has_lost(fleet, release, name)]
     if home not in due and (open_ := [name for name in silent if name not in lost]):
         sentence = f"{ref} may be due in {some(open_)}, which cannot be asked, so it is resumed nowhere else"
-        return CronJobMove(ref=ref, held=_held(release, "cron-job", sentence))
+        # A plan that leaves other clusters than its home lacks nothing by that.
+        concerned = any(name in fleet.sources for name in unsure)
+        return CronJobMove(ref=ref, held=_held(release, HELD if concerned else NOTED, sentence))
     leaves_ = tuple(name for name in unsure if name not in silent and (name in due or home not in due))
     return CronJobMove(ref=ref, home=home, resumes=home not in due, leaves=leaves_, despite=tuple(lost))
 
@@ -179,7 +181,7 @@ def _with_move(
     """The replicas of a cluster that it leaves stay until its Job has ended."""
     plan = part.plan
     if move.held is not None:
-        held = (move.held,) * (move.held.code == "cron-job")
+        held = (move.held,) * (move.held.code == HELD)
         return replace(
             part,
             plan=replace(plan, notes=(*plan.notes, move.held.sentence), held_back=(*plan.held_back, *held)),

@@ -1,12 +1,10 @@
 """Two regions with CloudNativePG, the shipped controller with the rights of `failover rbac`, and a client that writes."""
 
 import json
-import os
 import signal
 import subprocess
-import sys
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -17,14 +15,11 @@ from typing import Any
 import yaml
 
 from failover.lab.topology import ZONE
-from failover.policy import load
 from tests.real.fleet import RealFleet, add_records
 from tests.servers.bind import BindPair
 from tests.servers.cloudnative_pg import build
 from tests.servers.cloudnative_pg.client import Client
 from tests.servers.cloudnative_pg.regions import PATIENCE_S, Region, running_regions
-from tests.servers.kubernetes.build import find_kubectl
-from tests.servers.process import wait_until
 
 NORTH, SOUTH, NAMESPACE, ORDERS = "north-1", "south-1", "shop", "orders"
 WRITER_NAME = f"{ORDERS}.{ZONE}"
@@ -125,10 +120,9 @@ class PostgresFleet(RealFleet):
         (self.policies / "storage" / "orders.yaml").write_text(yaml.safe_dump(north))
         (self.policies / "storage.yaml").write_text(yaml.safe_dump({**head, "spec": spec}))
 
-    def until_loaded(self) -> None:
-        """Until the controller goes by the files as they are now."""
-        generation = load(self.policies).policy.generation
-        self.until(lambda status: status["generation"] == generation, PATIENCE_S)
+    @property
+    def state_for_commands(self) -> Path:
+        return self.state_of(self.acting()) if self.lab.sites else self.state
 
     def acting(self) -> str:
         """The region whose controller leads, of several."""
@@ -138,40 +132,6 @@ class PostgresFleet(RealFleet):
             return [name for name in names if self.runs(f"controller-{name}")]
 
         return leaders(self.until(leaders, PATIENCE_S))[0]
-
-    def failover(self, *words: str, expect: int | None = 0) -> str:
-        """All that the command prints."""
-        environment = {
-            **os.environ,
-            "FAILOVER_STATE": str(self.state_of(self.acting()) if self.lab.sites else self.state),
-            "FAILOVER_POLICIES": str(self.policies),
-        }
-        command = [sys.executable, "-m", "failover", *words]
-        done = subprocess.run(
-            command,
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=PATIENCE_S,
-            check=False,
-        )
-        assert expect in (None, done.returncode), f"{done.returncode}: {done.stdout}{done.stderr}"
-        return done.stdout + done.stderr
-
-    def _kubectl_line(self, cluster: str, words: Sequence[str], user: str = "admin") -> list[str]:
-        config = self.planes[cluster].kubeconfig(user, path=self.folder / f"{user}-{cluster}.kubeconfig")
-        flags = (
-            f"--kubeconfig={config}",
-            f"--cache-dir={self.folder / 'kubectl'}",
-            f"--namespace={NAMESPACE}",
-        )
-        return [str(find_kubectl()), *flags, *words]
-
-    def kubectl(self, cluster: str, *words: str, user: str = "admin") -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            self._kubectl_line(cluster, words, user), capture_output=True, text=True, check=False
-        )
 
     def field(self, cluster: str, path: str, of: str = MEMBER) -> str:
         """As kubectl tells it."""
@@ -215,9 +175,6 @@ class PostgresFleet(RealFleet):
         self.regions[cluster].revive()
         self._spawn(f"endpoint-{cluster}", "tests.real.endpoint", [one.address, str(one.endpoint_port), *tls])
         self.spawn_vantage(one.region)
-
-    def wait(self, check: Callable[[], object], what: str) -> None:
-        wait_until(lambda: bool(check()), what=what, timeout_s=PATIENCE_S, processes=(), poll_s=0.2)
 
     def until_current(self, writer: str) -> dict[str, Any]:
         """The status, once all is healthy, this member writes, and the other one follows it."""

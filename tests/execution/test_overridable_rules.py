@@ -16,7 +16,7 @@ FIRM = {
     *("lease", "epoch", "journal", "doubt"),
     *("own-names", "unknown-endpoint", "never-empty"),
     *("order", "absolute", "stale-plan", "off-plan", "hypothetical"),
-    *("halted", "aborted", "no-evidence", "absence"),
+    *("halted", "aborted", "no-evidence", "absence", "due-elsewhere"),
     *("one-writer", "discard"),
 }
 """Who leads, what is not ours, what makes a change exact, and what keeps a database's data."""

@@ -1,6 +1,9 @@
 """A fleet of real servers in the shape of the lab's: the same topology, policies, vantages and controller processes."""
 
+import os
 import signal
+import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -17,7 +20,12 @@ from failover.policy import load
 from failover.store.reader import NoStore, open_reader
 from tests.kube.places import apply_document
 from tests.servers.bind import BindPair
+from tests.servers.kubernetes.build import find_kubectl
 from tests.servers.kubernetes.controlplane import ControlPlane, running, write_kubeconfig
+from tests.servers.process import wait_until
+
+NAMESPACE, PATIENCE_S = "shop", 400.0
+"""kubectl looks into this namespace unless it is told another."""
 
 
 class RealFleet(LabProcesses):
@@ -88,6 +96,52 @@ class RealFleet(LabProcesses):
         for name in (f"endpoint-{cluster}", f"vantage-{region}"):
             self.send_signal(name, signal.SIGCONT)
 
+    @property
+    def state_for_commands(self) -> Path:
+        return self.state
+
+    def until_loaded(self) -> None:
+        """Until the controller goes by the files as they are now."""
+        generation = load(self.policies).policy.generation
+        self.until(lambda status: status["generation"] == generation, PATIENCE_S)
+
+    def failover(self, *words: str, expect: int | None = 0) -> str:
+        """All that the command prints."""
+        environment = {
+            **os.environ,
+            "FAILOVER_STATE": str(self.state_for_commands),
+            "FAILOVER_POLICIES": str(self.policies),
+        }
+        command = [sys.executable, "-m", "failover", *words]
+        done = subprocess.run(
+            command,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+            check=False,
+        )
+        assert expect in (None, done.returncode), f"{done.returncode}: {done.stdout}{done.stderr}"
+        return done.stdout + done.stderr
+
+    def _kubectl_line(self, cluster: str, words: Sequence[str], user: str = "admin") -> list[str]:
+        config = self.planes[cluster].kubeconfig(user, path=self.folder / f"{user}-{cluster}.kubeconfig")
+        flags = (
+            f"--kubeconfig={config}",
+            f"--cache-dir={self.folder / 'kubectl'}",
+            f"--namespace={NAMESPACE}",
+        )
+        return [str(find_kubectl()), *flags, *words]
+
+    def kubectl(self, cluster: str, *words: str, user: str = "admin") -> subprocess.CompletedProcess[str]:
+        return subprocess.run(
+            self._kubectl_line(cluster, words, user), capture_output=True, text=True, check=False
+        )
+
+    def wait(self, check: Callable[[], object], what: str) -> None:
+        wait_until(lambda: bool(check()), what=what, timeout_s=PATIENCE_S, processes=(), poll_s=0.2)
+
     def until(self, what: Any, seconds: float) -> dict[str, Any]:
         """Wait for the status to say something. Raises AssertionError with the controller's log."""
         deadline = time.monotonic() + seconds
@@ -106,14 +160,21 @@ class RealFleet(LabProcesses):
 
 @contextmanager
 def real_fleet(
-    folder: Path, *, kube_api_qps: int = 500, write_more: Callable[[Path], object] | None = None, **lab: Any
+    folder: Path,
+    *,
+    kube_api_qps: int = 500,
+    controllers: Sequence[str] = (),
+    write_more: Callable[[Path], object] | None = None,
+    **lab: Any,
 ) -> Iterator[RealFleet]:
     """Three planes named as the lab's clusters, BIND, endpoints, vantages and a controller, healthy.
 
-    `write_more`: adds files to the folder of the policies.
+    `controllers`: further ones of Kubernetes. `write_more`: adds files to the folder of the policies.
     """
     planes = [
-        ControlPlane(name, folder / name, kube_api_qps=kube_api_qps, pod_ready_s=0.2, nodes=4)
+        ControlPlane(
+            name, folder / name, kube_api_qps=kube_api_qps, pod_ready_s=0.2, nodes=4, controllers=controllers
+        )
         for name in ("north-1", "south-1", "west-1")
     ]
     bind = BindPair(folder / "bind", zones=(ZONE,))

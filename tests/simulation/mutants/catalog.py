@@ -166,6 +166,8 @@ MUTANTS = (
     Mutant(name="repeats-a-promotion", about="sends a promotion again whose answer was lost", caught_by=("I50",), patches=databases.repeats_a_promotion, faults=("database-switched", "member-loses-answers", "member-loses-answers"), database=True),
     Mutant(name="believes-the-answer", about="takes an accepted change of a role for done", caught_by=("I51",), patches=databases.believes_the_answer, faults=("database-switched", "member-ignores-changes", "member-ignores-changes", "member-ignores-changes"), database=True),
     Mutant(name="fences-by-a-demotion", about="makes an old writer a copy, which erases its last writes", caught_by=("I52",), patches=databases.fences_by_a_demotion, faults=("writers-region-cut-off", "person-answers-pages"), database=True),
+    Mutant(name="resumes-without-suspending", about="resumes a CronJob while it is due elsewhere", caught_by=("I53",), patches=objects.resumes_without_suspending, faults=("drain-by-hand", "field-edited")),
+    Mutant(name="leaves-the-cron-job", about="resumes no CronJob", caught_by=("I53",), patches=objects.leaves_the_cron_job, faults=("field-edited",)),
     Mutant(name="never-acts", about="never acts, and gives no reason", caught_by=("liveness",), patches=health_and_execution.never_acts, faults=LOST),
     Mutant(name="hangs", about="starts runs and never continues them", caught_by=("liveness",), patches=health_and_execution.hangs, faults=LOST),
 )  # fmt: skip

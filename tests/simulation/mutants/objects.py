@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.controller.assembly import assemble
-from failover.controller.runs import object_steps, removal_checks, removal_steps
+from failover.controller.runs import cron_job_steps, object_steps, removal_checks, removal_steps
 from failover.controller.state import deletions, observed, releases
 from failover.controller.watches import object_watch
 from failover.execution.guards import object_rules, permits, scale_rules
@@ -17,7 +17,7 @@ from failover.model import deletion
 from failover.model.errors import Refused, UsageError
 from failover.model.journal import StepDone
 from failover.model.objects import WORKLOAD_KINDS, ObjectAction, ObjectState, OwnedObject, Standing
-from failover.planner import deploy, division, planning
+from failover.planner import cron_jobs, deploy, division, planning
 from failover.planner.objects import creation, proof, removal, standing
 from failover.planner.objects.fates import Fate
 
@@ -258,3 +258,21 @@ def deletes_and_goes_on() -> list[Patch]:
 def counts_steps_alone() -> list[Patch]:
     """A deploy exits with 0 when its steps are done, whatever the plan left out."""
     return [(outcome, "_not_deployed", lambda plan, part: ())]
+
+
+def resumes_without_suspending() -> list[Patch]:
+    """It resumes a CronJob at its new home, and neither suspends it at the old one nor looks there."""
+    real = cron_jobs._move
+
+    async def nobody_else(*_: Any) -> dict[Any, Any]:
+        return {}
+
+    return [
+        (cron_jobs, "_move", lambda *given: replace(real(*given), leaves=())),
+        (cron_job_steps.CronJobSteps, "_of_others", nobody_else),
+    ]
+
+
+def leaves_the_cron_job() -> list[Patch]:
+    """No plan resumes a CronJob."""
+    return [(planning, "with_cron_jobs", lambda fleet, parts: list(parts))]
