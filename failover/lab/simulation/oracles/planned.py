@@ -73,8 +73,7 @@ class NoEmptyPlan(Oracle):
                 event.at,
                 f"{run.id}: {part.application} loses {part.lost}, places {part.replaced}, lists {part.unplaced} as unplaced",
             )
-            if not found_after_crash(event):
-                if run.plan.run_kind is not RunKind.SUSPENSION:
+            if not found_after_crash(event) and run.plan.run_kind is not RunKind.SUSPENSION:
                 self._check_sums(run, part, event.at)
 
     def _check_sums(self, run: TrackedRun, part: ApplicationPlan, at: float) -> None:
