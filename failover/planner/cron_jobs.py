@@ -16,8 +16,6 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.objects.residents import is_resident
 from failover.planner.steps.builder import ApplicationSteps, ids, with_their_needs
 
-HELD, NOTED = "cron-job", "cron-job-noted"
-"""Codes of `CronJobMove.held`. Only the first makes a run partial."""
 LEAVING = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
 
 
@@ -33,7 +31,9 @@ class CronJobMove:
     resumes: bool = False
     leaves: tuple[ClusterName, ...] = ()
     despite: tuple[ClusterName, ...] = ()
-    held: Refusal | None = None
+    held: str = ""
+    lacks: bool = False
+    """The run is partial because it is held."""
 
 
 def once_refs(release: Release) -> list[ObjectRef]:
@@ -133,13 +133,13 @@ def _move(
     if able and (home is None or (fleet.returns and able[0] in fleet.sources)):
         home = able[0]
     if not due and (by_hand := _suspended_by_hand(fleet, states)):
-        return CronJobMove(ref=ref, held=_held(release, NOTED, f"{ref} stays suspended: {by_hand}"))
+        return CronJobMove(ref=ref, held=f"{ref} stays suspended: {by_hand}")
     if home is None:
         leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING
         sentence = (
             f"{ref} stays in {some(due)}: no other cluster that serves {release.application} can take it"
         )
-        return CronJobMove(ref=ref, held=_held(release, HELD, sentence) if leaves else None)
+        return CronJobMove(ref=ref, held=sentence, lacks=True) if leaves else CronJobMove(ref=ref)
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
     lost = [name for name in unsure if _has_lost(fleet, release, name)]
@@ -147,7 +147,7 @@ def _move(
         sentence = f"{ref} may be due in {some(open_)}, which cannot be asked, so it is resumed nowhere else"
         # A plan that leaves other clusters than its home lacks nothing by that.
         concerned = any(name in fleet.sources for name in unsure)
-        return CronJobMove(ref=ref, held=_held(release, HELD if concerned else NOTED, sentence))
+        return CronJobMove(ref=ref, held=sentence, lacks=concerned)
     leaves_ = tuple(name for name in unsure if name not in silent and (name in due or home not in due))
     return CronJobMove(ref=ref, home=home, resumes=home not in due, leaves=leaves_, despite=tuple(lost))
 
@@ -166,10 +166,6 @@ def _has_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
     return (leaves and fleet.unplanned) or ((leaves or away) and not fleet.control_is_up(cluster))
 
 
-def _held(release: Release, code: str, sentence: str) -> Refusal:
-    return Refusal(code=code, sentence=sentence, application=release.application)
-
-
 def _writers_steady(application: Application, steps: Sequence[Step]) -> tuple[StepId, ...]:
     waits = (one for one in steps if isinstance(one, WaitDatabaseStep) and one.until is Until.STEADY)
     return ids(one for one in waits if one.database == application.beside)
@@ -180,11 +176,11 @@ def _with_move(
 ) -> ApplicationSteps:
     """The replicas of a cluster that it leaves stay until its Job has ended."""
     plan = part.plan
-    if move.held is not None:
-        held = (move.held,) * (move.held.code == HELD)
+    if move.held:
+        held = (Refusal(code="cron-job", sentence=move.held, application=plan.application),) * move.lacks
         return replace(
             part,
-            plan=replace(plan, notes=(*plan.notes, move.held.sentence), held_back=(*plan.held_back, *held)),
+            plan=replace(plan, notes=(*plan.notes, move.held), held_back=(*plan.held_back, *held)),
         )
     if not (move.resumes or move.leaves):
         return part

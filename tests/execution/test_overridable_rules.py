@@ -63,6 +63,8 @@ def test_every_rule_of_the_planner_stands_in_the_table() -> None:
         "earlier-cluster",
         "no-server",
         "unproven",
+        "cron-job",
+        "autoscaler",
     }
     found = {code for place, code, _ in refusals_in_the_source() if place.startswith("planner/")}
     assert found - about_the_command <= set(RULES)

@@ -41,13 +41,8 @@ def kept_by_autoscalers(
                 if ours
                 else ". Take `replicas` out of the manifest, or delete the autoscaler"
             )
-            refusals.append(
-                Refusal(
-                    code=LEFTOVER if ours else "autoscaler",
-                    sentence=head + remedy,
-                    application=application.name,
-                )
-            )
+            refusal = Refusal(code="autoscaler", sentence=head + remedy, application=application.name)
+            refusals.append(replace(refusal, code=LEFTOVER) if ours else refusal)
     return found, refusals
 
 

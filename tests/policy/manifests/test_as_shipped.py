@@ -122,7 +122,7 @@ def test_each_job_gets_its_scope(tmp_path: Path, jobs: str, scopes: str) -> None
 def test_a_misspelt_job_and_the_job_without_a_scope_are_both_named(tmp_path: Path) -> None:
     left, unknown = told(web_at(tmp_path, f"{IN_SHOP}  jobs: {{migrat: once, seed: each}}\n", all=JOBS))
     assert 'spec.jobs: says nothing of shop/migrate: add each Job by name, or "*"' in left
-    assert "'migrat' is no Job of the manifests; did you mean 'migrate'?" in unknown
+    assert "'migrat' is no Job or CronJob of the manifests; did you mean 'migrate'?" in unknown
 
 
 def test_a_job_with_a_generated_name_gets_a_fixed_one(tmp_path: Path) -> None:

@@ -90,7 +90,7 @@ CASES: list[tuple[str, Change, str]] = [
     ("SOPS", one("Secret", rest="data: {a: 'ENC[x]'}\nsops: {mac: x}\n"), "web/one.yaml:5:1: sops: is encrypted by SOPS: decrypt it"),
     ("kubeconfig", also("one.yaml", "apiVersion: v1\nkind: Config\nusers: []\n"), "is a kubeconfig: move it out"),
     ("Job without jobs", one("Job", "batch/v1"), "spec.jobs: is missing, and the manifests hold Jobs (shop/one): `each` runs a Job in every cluster"),
-    ("jobs of nothing", spec("  jobs: {migrate: once}\n"), "web.yaml:8:10: spec.jobs.migrate: 'migrate' is no Job of the manifests, which hold none"),
+    ("jobs of nothing", spec("  jobs: {migrate: once}\n"), "web.yaml:8:10: spec.jobs.migrate: 'migrate' is no Job or CronJob of the manifests, which hold none"),
     ("alias without anchor", one("ConfigMap", rest="data: *texts\n"), "web/one.yaml:4:7: an alias (*name) has no anchor (&name) before it"),
     ("merge of a text", one("ConfigMap", rest="data: {<<: text}\n"), "web/one.yaml:4:8: a merge key (<<) takes a mapping"),
     ("1 MiB", one("ConfigMap", rest=f"data: {{a: {BIG}, b: {BIG}}}\n"), "web/one.yaml:1:1: ConfigMap/shop/one is 1.2 MiB large, and a cluster takes 1 MiB: split it"),
