@@ -135,6 +135,8 @@ CAUGHT = (
     ("repeats-a-promotion", "I50", 9_000_001),
     ("believes-the-answer", "I51", 9_000_001),
     ("fences-by-a-demotion", "I52", 9_000_001),
+    ("resumes-without-suspending", "I53", 8),
+    ("leaves-the-cron-job", "I53", 8),
     ("never-acts", "liveness", 1),
     ("hangs", "liveness", 1),
 )

@@ -6,7 +6,7 @@ from datetime import datetime
 from failover.controller.runs.apply_changes import apply_changes, done, settled
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.state.context import Context
-from failover.execution.runs.step_gate import TARGET_ERROR, wait_began
+from failover.execution.runs.step_gate import TARGET_ERROR, is_stopping, wait_began
 from failover.model.changes import CronJobChange
 from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep
 from failover.model.errors import TargetError
@@ -69,6 +69,9 @@ class CronJobSteps:
                 why = "is due" if answers else "may be due"
                 await self._block(run, step, "due-elsewhere", f"{step.object} {why} in {name}")
                 return
+            if other and answers and other.forbids_overlap and other.running and name not in step.despite:
+                await self._block(run, step, "due-elsewhere", f"a Job of {step.object} still runs in {name}")
+                return
         # Of a cluster that was never read, every time until now counts as run.
         times = (one.last_schedule if one else self._context.now().wall for one, _ in others.values())
         last = max(filter(None, times), default=None)
@@ -114,9 +117,12 @@ class CronJobSteps:
         lost = isinstance(state, str) and verdict is not None and verdict.kind.no_longer_serves
         if waited_s >= SETTLE_S and not isinstance(state, str) and not runs:
             await context.append([(run.id, done(step.id, "it holds up no other run"))])
-        elif lost or waited_s > step.deadline_s:
+        elif lost or waited_s > step.deadline_s or (runs and is_stopping(run)):
             why = "it still runs" if runs else f"it cannot be read: {state}"
-            refusal = Refusal(code="job-runs", sentence=f"{step.reason}, but after {waited_s:.0f} s {why}")
+            sentence = (
+                f"{step.reason}, but after {waited_s:.0f} s {why}. It stays suspended until `failover sync`"
+            )
+            refusal = Refusal(code="job-runs", sentence=sentence)
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
         else:
             await context.ports.clock.sleep(POLL_S if waited_s < 10 * SETTLE_S else 4 * POLL_S)

@@ -1,0 +1,137 @@
+"""A `once` CronJob is due in one cluster, and follows the application. The clusters' objects are the witness."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from failover.lab.virtual import run_virtual
+from failover.model.journal import Run, RunState
+from failover.model.policy import Mode
+from failover.policy.manifests.cron_jobs import due_once
+from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
+from tests.support.manifests import SITE, SiteFleet, a_site, manifest, manifests
+from tests.support.policies import SLOW_PROBES
+
+KEY, LAST = ("batch", "cronjobs", "site", "invoices"), "2026-01-01T03:00:00Z"
+INVOICES = manifest(
+    "CronJob",
+    "invoices",
+    {"spec": {"schedule": "0 3 * * *", "concurrencyPolicy": "Forbid"}},
+    version="batch/v1",
+)
+
+
+async def deploy(site: SiteFleet, *, once: bool = True) -> None:
+    assert site.fleet.controller is not None
+    plain = manifests(site.clusters)[SITE]
+    objects = (*plain.objects, due_once(INVOICES) if once else INVOICES)
+    await site.fleet.controller.in_force.use_manifests({SITE: replace(plain, objects=objects)})
+    await site.deploy(overrides=["soak"])
+    await site.fleet.clock.sleep(30)
+
+
+@asynccontextmanager
+async def deployed(mode: Mode = Mode.RECOMMEND) -> AsyncIterator[SiteFleet]:
+    site = await a_site(mode, changes={"timing": SLOW_PROBES})
+    await deploy(site)
+    assert due(site) == ["north-1"]
+    yield site
+    await site.fleet.stop()
+
+
+def due(site: SiteFleet) -> list[str]:
+    return [name for name in site.clusters if not site.holds(name, KEY)["spec"].get("suspend")]
+
+
+async def start(site: SiteFleet, kind: str, **more: Any) -> str:
+    assert site.fleet.controller is not None
+    request = {**PERSON, "verb": "start", "kind": kind, "domain": "region/north", **more}
+    return str((await site.fleet.controller.command(request))["run"])
+
+
+async def ended(site: SiteFleet, run: str) -> Run:
+    assert site.fleet.controller is not None
+    known = site.fleet.controller.context.runs
+    await site.fleet.until(lambda: known[run].state.final, seconds=900, step=0.5)
+    return known[run]
+
+
+def test_a_drain_waits_for_the_job_and_carries_the_last_time_over() -> None:
+    async def story() -> None:
+        async with deployed() as site:
+            site.holds("north-1", KEY)["status"] = {"lastScheduleTime": LAST, "active": [{"name": "job"}]}
+            run = await start(site, "drain", applications=[SITE])
+            await site.fleet.until(lambda: not due(site), seconds=60)
+            await site.fleet.clock.sleep(120)
+            assert (due(site), site.replicas["north-1"]) == ([], 2)
+            site.holds("north-1", KEY)["status"]["active"] = []
+            assert (await ended(site, run)).state is RunState.DONE
+            assert (due(site), site.replicas["north-1"]) == (["south-1"], 0)
+            assert site.holds("south-1", KEY)["status"]["lastScheduleTime"] == LAST
+            await ended(site, await start(site, "failback"))
+            assert due(site) == ["north-1"]
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(("mode", "meanwhile"), [(Mode.AUTO, ["south-1"]), (Mode.RECOMMEND, [])])
+def test_after_a_loss_it_follows_the_mode_and_the_returning_one_is_suspended(
+    mode: Mode, meanwhile: list[str]
+) -> None:
+    async def story() -> None:
+        async with deployed(mode) as site:
+            site.fleet.kill_cluster("north-1")
+            await site.fleet.clock.sleep(120)
+            assert due(site) == ["north-1", *meanwhile]
+            notes = [note for run in runs(site.fleet) for one in run.plan.applications for note in one.notes]
+            assert any("could run twice" in note for note in notes)
+            site.fleet.revive_cluster("north-1")
+            await site.fleet.until(lambda: due(site) == (meanwhile or ["north-1"]), seconds=15)
+
+    run_virtual(story())
+
+
+def test_a_new_leader_ends_the_move() -> None:
+    async def story() -> None:
+        async with deployed() as site:
+            run = await start(site, "drain", applications=[SITE])
+            await site.fleet.until(lambda: not due(site), seconds=60)
+            await site.fleet.crash()
+            await site.fleet.clock.sleep(20)
+            site.fleet.boot()
+            await site.fleet.until(lambda: due(site), seconds=120)
+            assert ((await ended(site, run)).state, due(site)) == (RunState.DONE, ["south-1"])
+
+    run_virtual(story())
+
+
+def test_sync_resumes_it_after_an_aborted_drain() -> None:
+    async def story() -> None:
+        async with deployed() as site:
+            assert site.fleet.controller is not None
+            site.holds("north-1", KEY)["status"] = {"active": [{"name": "job"}]}
+            run = await start(site, "drain", applications=[SITE])
+            await site.fleet.until(lambda: not due(site), seconds=60)
+            await site.fleet.controller.command({**PERSON, "verb": "abort", "run": run, "reason": "no"})
+            await ended(site, run)
+            await site.fleet.clock.sleep(60)
+            assert not due(site)
+            site.holds("north-1", KEY)["status"] = {}
+            await site.deploy(kind="sync")
+            assert len(due(site)) == 1
+
+    run_virtual(story())
+
+
+def test_the_policy_changes_between_once_and_each() -> None:
+    async def story() -> None:
+        async with deployed() as site:
+            await deploy(site, once=False)
+            assert due(site) == list(site.clusters)
+            await deploy(site)
+            assert due(site) == ["north-1"]
+
+    run_virtual(story())
