@@ -172,6 +172,13 @@ class Attaching(Said):
     confirmed: bool = False
 
 
+class Drilling(Said):
+    """`name`: of a `Drill` of the policy; "" if there is only one. `domain`: one of its domains; "" for the next in turn."""
+
+    name: str = ""
+    domain: str = ""
+
+
 class Page(Request):
     after: int = 0
     run: str | None = None
@@ -237,6 +244,26 @@ class RunMoved(TypedDict):
     run: str
     state: str
     note: NotRequired[str]
+
+
+class DrillPlanned(TypedDict):
+    """`drain`: the answer of `plan` for its drain, or for the loss if `how` is `plan`. `stays`: sentences about what takes no part."""
+
+    name: str
+    domain: str
+    how: str
+    hold_s: float
+    drain: Planned
+    stays: list[str]
+    refusals: list[Data]
+
+
+class DrillMoved(TypedDict):
+    """`drill`: its id. `outcome`: null while it is under way."""
+
+    drill: str
+    outcome: str | None
+    sentence: str
 
 
 class Held(TypedDict, total=False):
@@ -399,6 +426,9 @@ APPLY = Route("apply", "Start a saved plan. Roles as for `start`.", Applying, St
 APPROVE = Route("approve", "Approve a run that waits.", Approving, RunMoved, RESPONDER, changes=True)
 ABORT = Route("abort", "Stop a run for good.", OnRun, RunMoved, RESPONDER, changes=True)
 RESUME_RUN = Route("resume-run", "Continue a halted run. Roles as for `start`.", OnRun, RunMoved, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
+DRILL_PLAN = Route("drill-plan", "What a drill would do, and why it would be refused.", Drilling, DrillPlanned, fleet=True)
+DRILL_RUN = Route("drill-run", "Start a drill. One that is refused is journaled, and answered with its outcome.", Drilling, DrillMoved, RESPONDER, changes=True, fleet=True)
+DRILL_STOP = Route("drill-stop", "Turn the drill under way home.", Said, DrillMoved, RESPONDER, changes=True, fleet=True)
 PAUSE = Route("pause", "Stop automation.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 RESUME = Route("resume", "End a pause, a freeze or a doubt.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 ACK = Route("ack", "End hold-downs, or accept a rebuilt cluster.", OnTarget, Held, RESPONDER, changes=True, fleet=True)

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
+from failover.model.codec import later
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, ZoneName
 from failover.model.records import RecordSet, RecordType
@@ -86,6 +87,7 @@ class Database:
     ca_file: str = ""
     profile: str = ""
     endpoint: str = ""
+    rpo_s: float | None = later(None)
 
     @property
     def clusters(self) -> tuple[ClusterName, ...]:

@@ -11,6 +11,7 @@ from typing import ClassVar, TypeAlias
 
 from failover.model.changes import EffectResult, Intent
 from failover.model.codec import later
+from failover.model.drills import DrillEntry
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, Epoch, IntentId, RunId, StepId
 from failover.model.plan import Plan
 from failover.model.reasons import Refusal
@@ -276,6 +277,7 @@ class MemberRejoined:
 
 Entry: TypeAlias = (
     RunEvent
+    | DrillEntry
     | MemberRejoined
     | RequestAnswered
     | PersonSaid

@@ -39,7 +39,6 @@ class RunKind(StrEnum):
     DRAIN = "drain"
     FAILBACK = "failback"
     REBALANCE = "rebalance"
-    DRILL = "drill"
     REPAIR = "repair"
     """A zone gets what runs have decided: drift is put right, a provider that was away is caught up."""
     ADOPTION = "adoption"

@@ -7,6 +7,7 @@ from functools import cached_property
 
 from failover.model.codec import later
 from failover.model.databases import Database, DatabaseUse, part_name
+from failover.model.drills import Drill
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import (
     ApplicationName,
@@ -399,6 +400,7 @@ class Application:
     replicas: ReplicaMode | None = later(None)
     """Both hold for the workloads of its manifests that the policy does not list."""
     databases: tuple[DatabaseUse, ...] = later(())
+    rto_s: float | None = later(None)
 
     @property
     def beside(self) -> DatabaseName | None:
@@ -437,6 +439,7 @@ class Policy:
     notifiers: tuple[Notifier, ...] = later(())
     users: tuple[User, ...] = later(())
     databases: tuple[Database, ...] = later(())
+    drills: tuple[Drill, ...] = later(())
 
     def database(self, name: DatabaseName) -> Database:
         """Raises KeyError."""

@@ -12,6 +12,7 @@ from pathlib import Path
 from failover.controller.state.journal_state import JournalState
 from failover.controller.state.receipts import Receipts
 from failover.controller.state.run_history import Folded
+from failover.execution.drills.fold import DrillHistory
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.model.codec import canonical_json, from_plain
 from failover.model.ids import ClusterName, RunId
@@ -43,6 +44,7 @@ class Checkpoint:
     receipts: tuple[tuple[RequestAnswered, datetime], ...]
     jobs: tuple[tuple[str, JournalEntry], ...]
     writers: tuple[WriterRecord, ...]
+    drills: DrillHistory
 
 
 Ledger = tuple[ClusterName, tuple[OwnedObject, ...]]
@@ -73,6 +75,7 @@ def frozen(state: JournalState) -> Frozen:
         receipts=tuple(state.receipts.known.values()),
         jobs=tuple(state.jobs.items()),
         writers=tuple(state.writers.values()),
+        drills=state.drills,
     )
     return rest, list(state.runs.values()), [(name, tuple(rows.values())) for name, rows in state.ledger]
 
@@ -130,4 +133,5 @@ def state_in(text: str) -> JournalState | None:
         receipts=Receipts({(one.actor, one.request): (one, at) for one, at in rest.receipts}),
         jobs=dict(rest.jobs),
         writers={one.database: one for one in rest.writers},
+        drills=rest.drills,
     )

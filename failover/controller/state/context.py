@@ -14,6 +14,7 @@ from failover.controller.state.databases import DatabaseWatch
 from failover.controller.state.demand import DemandTracker
 from failover.controller.state.journal_state import JournalState
 from failover.controller.state.leadership import Leadership
+from failover.controller.state.name_samples import NameSamples
 from failover.controller.state.notices import Notices
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.operator_state import PEOPLE_KEY, People
@@ -90,6 +91,9 @@ class Context:
     refusals: dict[str, tuple[Refusal, ...]] = field(default_factory=dict)
     blocked_steps: BlockedSteps = field(default_factory=BlockedSteps)
     notices: Notices = field(default_factory=Notices)
+    name_samples: NameSamples = field(default_factory=NameSamples)
+    drill_doing: str = ""
+    """What the drill under way does or waits for."""
     changes: ChangeRate = field(default_factory=ChangeRate)
     survives: tuple[datetime, Survivability] | None = None
     """The latest survivability report of the calendar, with its time."""

@@ -8,10 +8,12 @@ from itertools import accumulate
 
 from failover.controller.state.receipts import Receipts
 from failover.controller.state.run_history import Folded, RunHistory
+from failover.execution.drills.fold import DrillHistory
 from failover.execution.guards.owned_names import owned_by
 from failover.execution.runs.fold import apply, drafted, finished, shifted
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.writer_records import WriterRecords, note_rejoined, note_step
+from failover.model.drills import DRILLS
 from failover.model.dropped_names import RELEASE_VERB, without_released
 from failover.model.ids import RunId
 from failover.model.journal import (
@@ -62,6 +64,7 @@ class JournalState:
     jobs: dict[str, JournalEntry] = field(default_factory=dict)
     """The last result of each schedule."""
     writers: WriterRecords = field(default_factory=dict)
+    drills: DrillHistory = field(default_factory=DrillHistory)
 
     def apply(self, entries: Iterable[JournalEntry]) -> bool:
         """Skips entries that it has. Returns whether a deploy has begun or ended."""
@@ -90,6 +93,8 @@ class JournalState:
         self.receipts.note(event, entry.at)
         if isinstance(event, JobFinished):
             self.jobs[event.schedule] = entry
+        if entry.run == DRILLS:
+            self.drills = self.drills.after(entry)
         if isinstance(event, MemberRejoined):
             note_rejoined(self.writers, event)
         if isinstance(event, PersonSaid) and event.verb == RELEASE_VERB:

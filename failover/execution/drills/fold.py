@@ -1,0 +1,101 @@
+"""Folds the entries of drills and measured incidents. It keeps a year of them, also after their runs are forgotten."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+
+from failover.model.drills import (
+    DRILL_PREFIX,
+    DrillBegan,
+    DrillEnded,
+    DrillMeasured,
+    DrillOutcome,
+    DrillTurned,
+    IncidentMeasured,
+)
+from failover.model.journal import JournalEntry
+
+YEAR = timedelta(days=366)
+KEPT_MAX = 2000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrillRecord:
+    """`first_entry` to `last_entry`: its range in the journal. `hash`: of the last one."""
+
+    began: DrillBegan
+    began_at: datetime
+    first_entry: int
+    last_entry: int
+    hash: str
+    measured: DrillMeasured | None = None
+    turned: DrillTurned | None = None
+    ended: DrillEnded | None = None
+    ended_at: datetime | None = None
+
+    @property
+    def id(self) -> str:
+        return self.began.id
+
+    @property
+    def actor_of_runs(self) -> str:
+        return f"{DRILL_PREFIX}{self.id}"
+
+    @property
+    def outcome(self) -> DrillOutcome | None:
+        """None while it is under way."""
+        return self.ended.outcome if self.ended is not None else None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrillHistory:
+    """Oldest first."""
+
+    drills: tuple[DrillRecord, ...] = ()
+    incidents: tuple[IncidentMeasured, ...] = ()
+
+    @property
+    def under_way(self) -> DrillRecord | None:
+        return next((one for one in reversed(self.drills) if one.ended is None), None)
+
+    def of(self, name: str) -> tuple[DrillRecord, ...]:
+        """Those of one `Drill` of the policy."""
+        return tuple(one for one in self.drills if one.began.drill.name == name)
+
+    def after(self, entry: JournalEntry) -> "DrillHistory":
+        event = entry.entry
+        if isinstance(event, IncidentMeasured):
+            recent = (one for one in self.incidents[-KEPT_MAX:] if entry.at - one.began_at < YEAR)
+            return replace(self, incidents=(*recent, event))
+        if isinstance(event, DrillBegan):
+            at, number = entry.at, entry.sequence
+            new = DrillRecord(
+                began=event, began_at=at, first_entry=number, last_entry=number, hash=entry.hash
+            )
+            kept = (one for one in self.drills[-KEPT_MAX:] if at - one.began_at < YEAR or one.ended is None)
+            return replace(self, drills=(*kept, new))
+        if isinstance(event, DrillMeasured | DrillTurned | DrillEnded):
+            drills = (_continued(one, event, entry) if one.id == event.id else one for one in self.drills)
+            return replace(self, drills=tuple(drills))
+        return self
+
+
+def _continued(
+    record: DrillRecord, event: DrillMeasured | DrillTurned | DrillEnded, entry: JournalEntry
+) -> DrillRecord:
+    if record.ended is not None:
+        return record
+    record = replace(record, last_entry=entry.sequence, hash=entry.hash)
+    if isinstance(event, DrillMeasured):
+        return replace(record, measured=event)
+    if isinstance(event, DrillTurned):
+        return replace(record, turned=record.turned or event)
+    return replace(record, ended=event, ended_at=entry.at)
+
+
+def fold_drills(entries: Iterable[JournalEntry]) -> DrillHistory:
+    """As of the last of these entries. Those with the `run` `DRILLS` are enough."""
+    history = DrillHistory()
+    for entry in entries:
+        history = history.after(entry)
+    return history
