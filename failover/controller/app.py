@@ -13,6 +13,7 @@ from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.remote_commands import RemoteCommands, require_leader
 from failover.controller.decisions.second_schedules import SecondSchedules
 from failover.controller.decisions.verbs import read_message
+from failover.controller.drills.conductor import Conductor
 from failover.controller.election import Election
 from failover.controller.fence_sweep import FenceSweep
 from failover.controller.fitness import Fitness
@@ -79,6 +80,7 @@ class Controller:
     commands: Commands
     remote: RemoteCommands
     calendar: Calendar
+    conductor: Conductor
     store_moved: asyncio.Event
     way_back: WayBack | None
     fence_sweep: FenceSweep | None
@@ -223,6 +225,7 @@ class Controller:
         await self.context.databases.stop()
         await self._deposed.stop()
         await self._schedules.stop()
+        await self.conductor.stop()
         await self.decider.stop()
         await self.runner.stop()
         await self._resolvers.stop()
@@ -312,6 +315,8 @@ class Controller:
         self._deposed.consider()
         self._schedules.consider()
         self.decider.consider()
+        if not self.alone:
+            self.conductor.consider()
         self.runner.poke()
 
     def _due(self, what: str, every_s: float, now: Now) -> bool:

@@ -1,7 +1,7 @@
 """Wires a controller. `failover run`, commands without a controller and the simulation all call `assemble`."""
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
@@ -17,6 +17,8 @@ from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.decisions.remote_commands import RemoteCommands
 from failover.controller.decisions.verbs import verb
+from failover.controller.drills.commands import DrillCommands
+from failover.controller.drills.conductor import Conductor
 from failover.controller.election import Election
 from failover.controller.fence_sweep import FenceSweep
 from failover.controller.fitness import Fitness
@@ -32,6 +34,7 @@ from failover.controller.ports import Ports
 from failover.controller.renderings import open_incident
 from failover.controller.runs.runner import Runner
 from failover.controller.schedule.calendar import Calendar
+from failover.controller.schedule.jobs import live_problems
 from failover.controller.standby import Standby
 from failover.controller.state.context import Context
 from failover.controller.state.leadership import Leadership
@@ -73,6 +76,8 @@ class Host:
     make_store: MakeStore | None = None
     open_targets: OpenTargets = _same_targets
     listener_causes: Callable[[datetime], Iterable[Cause]] = lambda now: ()
+    validate: Callable[[], Awaitable[str]] | None = None
+    """In place of the live check of a drill."""
     on_observation: Callable[[Observation], None] = lambda observation: None
     """Gets each observation of the controller's own vantage, and those of the other controllers, maybe repeatedly."""
 
@@ -113,7 +118,16 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     )
     store_moved = asyncio.Event()
     detaching = Detaching(context, inbox, peers, reader, notifications, host.make_store, store_moved)
+    drills = DrillCommands(
+        context=context,
+        execute=lambda *command: controller.commands.execute(*command),
+        status=status,
+        seen=inbox.seen,
+        validate=host.validate or partial(live_problems, context, status),
+        alone=alone,
+    )
     verbs = {
+        **drills.verbs,
         **HoldCommands(context).verbs,
         **CheckCommands(context, notifications, status).verbs,
         **NameCommands(context).verbs,
@@ -136,6 +150,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         commands=Commands(context, runner, lambda: in_force.probes.definitions, verbs, alone=alone),
         remote=RemoteCommands(context, lambda *command: controller.execute(*command)),
         calendar=Calendar(context, lambda *command: controller.execute(*command), status),
+        conductor=Conductor(context, drills.execute, drills.lock),
         store_moved=store_moved,
         way_back=host.way_back,
         fence_sweep=FenceSweep(context) if host.detached else None,

@@ -76,6 +76,12 @@ def detection_s(timing: Timing, *, outside: int, quorum: int, silent: bool, shar
     return high + confirm_s(timing, outside=outside, quorum=quorum)
 
 
+def predicted_detection_s(fleet: Fleet, region: RegionName) -> float:
+    """For a promise: the region is silent, and 99 of 100 losses are confirmed sooner."""
+    outside = len(fleet.outside_vantages(region))
+    return detection_s(fleet.timing, outside=outside, quorum=fleet.quorum, silent=True, share=0.99)
+
+
 def _clock_runs(timing: Timing, outside: int, quorum: int, silent: bool, second: float) -> float:
     """Chance that the confirm clock of one signal runs, so many seconds after the region's death."""
     noticed_after = timing.timeout_s if silent else 0.0

@@ -29,6 +29,8 @@ class PlanRequest:
     creates_only: bool = False
     previous: bool = False
     replace: tuple[str, ...] = ()
+    of_drill: bool = False
+    """A database moves only if the request names it, and then in every mode."""
     members_only: bool = False
     """A repair that only switches members off again which somebody has switched on."""
     database: DatabaseName | None = None

@@ -441,6 +441,11 @@ class Policy:
     databases: tuple[Database, ...] = later(())
     drills: tuple[Drill, ...] = later(())
 
+    @property
+    def measures_clients(self) -> bool:
+        """Whether vantages ask for the applications by name."""
+        return bool(self.drills) or any(one.rto_s for one in self.applications)
+
     def database(self, name: DatabaseName) -> Database:
         """Raises KeyError."""
         return {one.name: one for one in self.databases}[name]

@@ -4,7 +4,7 @@ from collections.abc import Collection
 from datetime import datetime
 
 from failover.controller.state.context import Context
-from failover.execution.guards.admission import is_automatic
+from failover.execution.guards.admission import is_automatic, is_drill
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.reservations import busy_applications
 from failover.execution.runs.step_gate import gives_way
@@ -78,7 +78,7 @@ def gives_way_to_loss(
     if kind not in PLANNED or kind is RunKind.REBALANCE:
         return kind is RunKind.REBALANCE
     touched = bool(set(busy_applications(run)) & _moving(plan))
-    if kind.about_names:
+    if kind.about_names or (touched and is_drill(run.actor)):
         return touched
     if not cluster_lost or (known_since is not None and run.opened_at > known_since):
         return False

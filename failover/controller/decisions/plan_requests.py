@@ -7,7 +7,7 @@ from failover.controller.decisions.deploying import applications_to_deploy
 from failover.controller.decisions.hold_commands import find_domain
 from failover.controller.decisions.removing import left_behind, removable
 from failover.controller.state.context import Context
-from failover.execution.guards.admission import is_automatic
+from failover.execution.guards.admission import is_automatic, is_drill
 from failover.execution.guards.rules import wrong_override
 from failover.model import api
 from failover.model.databases import Database, part_name
@@ -67,6 +67,7 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
         assume_down=sources if assumed else (),
         applications=names,
         moves=request.moves,
+        of_drill=is_drill(actor),
         previous=request.previous,
         replace=tuple(request.replace),
     )

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
 
+from failover.controller.schedule.drill_times import schedules_of, unplayed
 from failover.controller.schedule.jobs import Command, JobRefused, live_problems, run_job
 from failover.controller.schedule.schedule_history import ScheduleHistory
 from failover.controller.schedule.time_windows import Windows
@@ -104,7 +105,7 @@ class Calendar:
         self.remember(context.journal.jobs.values())
         await self._promises.load()
         self._epoch = epoch
-        missed = [found for one in context.policy.schedules if (found := self._missed(one, now.wall))]
+        missed = [found for one in schedules_of(context.policy) if (found := self._missed(one, now.wall))]
         self._install()
         for finished in missed:
             await self._keep(finished)
@@ -141,7 +142,7 @@ class Calendar:
     def _install(self) -> None:
         """Follow the policy in force. A job whose times did not change keeps its next start, with its jitter."""
         self._policy, now = self._context.policy, self._context.now().wall
-        wanted = [one for one in self._policy.schedules if not one.suspended]
+        wanted = [one for one in schedules_of(self._policy) if not one.suspended]
         before, told, self._jobs, self._refused = self._jobs, self._refused, {}, {}
         for schedule in wanted:
             name, former = schedule.name, before.get(schedule.name)
@@ -233,7 +234,7 @@ class Calendar:
         context.emit_event("schedule.finished", sentence, schedule=finished.schedule)
         try:
             if context.leadership.acting(context.now()):
-                await context.append([("", finished)])
+                await context.append([*unplayed(context, finished), ("", finished)])
         except StoreError as error:
             context.emit_event("journal.trouble", str(error))
 

@@ -3,8 +3,10 @@
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
+from typing import Any
 
 from failover.controller.live_check import check_cluster, check_live
+from failover.controller.schedule.drill_times import drill_of
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observed import zone_names
@@ -16,7 +18,7 @@ from failover.model.errors import FailoverError
 from failover.model.schedule import JobKind, Schedule
 from failover.status.document import Status
 
-Command = Callable[[api.Route[api.Starting], api.Starting, Caller], Awaitable[api.Data]]
+Command = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
 
 
 class JobRefused(FailoverError):
@@ -45,6 +47,10 @@ async def run_job(
         raise JobRefused("this controller is not the leader")
     if schedule.job is JobKind.SURVIVABILITY:
         return await check_survivability(context)
+    caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule.name}")
+    if (drill := drill_of(context.policy, schedule.name)) is not None:
+        answer = await command(api.DRILL_RUN, api.Drilling(name=drill.name), caller)
+        return f"drill {answer['drill']}: {answer['outcome'] or 'begun'}"
     require_calm(context)
     if schedule.job is JobKind.DEEP_PROBE:
         return await deep_probe(context)
@@ -57,7 +63,7 @@ async def run_job(
         return report_sentence(context)
     reason = schedule.reason or f"schedule {schedule.name}"
     request = api.Starting(kind=schedule.job.value, domain=schedule.domain, reason=reason, hash="")
-    answer = await command(api.START, request, Caller(actor=f"{SCHEDULE_PREFIX}{schedule.name}"))
+    answer = await command(api.START, request, caller)
     return f"run {answer['run']} opened" if answer["run"] else "nothing to do"
 
 

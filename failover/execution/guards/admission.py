@@ -21,6 +21,7 @@ from failover.execution.guards.record_rules import CONVERGING
 from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.shed_rules import plan_sheds
 from failover.execution.runs.fold import AUTOMATION
+from failover.model.drills import DRILL_PREFIX
 from failover.model.ids import ApplicationName, RunId
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode
@@ -36,21 +37,26 @@ SCHEDULE_PREFIX = "schedule/"
 
 
 def is_automatic(actor: str) -> bool:
-    """Whether the actor is automation or the calendar. Pause and freeze stop those, and never a person."""
-    return actor == AUTOMATION or actor.startswith(SCHEDULE_PREFIX)
+    """Whether the actor is automation, the calendar or a drill. Pause and freeze stop those, and never a person."""
+    return actor == AUTOMATION or actor.startswith((SCHEDULE_PREFIX, DRILL_PREFIX))
+
+
+def is_drill(actor: str) -> bool:
+    """A drill was ordered, so it also moves applications in mode `recommend`. Its region never failed, so it need not be stable."""
+    return actor.startswith(DRILL_PREFIX)
 
 
 def check_run(plan: Plan, situation: GuardContext, *, actor: str) -> tuple[Refusal, ...]:
     """All refusals of a plan, without those that a person overrode by name."""
     automatic = is_automatic(actor)
-    found = _run_refusals(plan, situation, automatic=automatic)
+    found = _run_refusals(plan, situation, actor)
     return tuple(item for item in found if not overridden(item, plan, automatic=automatic))
 
 
 def with_overridden(plan: Plan, situation: GuardContext, *, actor: str) -> Plan:
     """The plan, which also names the rules for whole runs that would refuse it and that the person overrode."""
     automatic = is_automatic(actor)
-    found = _run_refusals(plan, situation, automatic=automatic)
+    found = _run_refusals(plan, situation, actor)
     return _naming(plan, {item.code for item in found if overridden(item, plan, automatic=automatic)})
 
 
@@ -60,15 +66,15 @@ def _naming(plan: Plan, codes: AbstractSet[str]) -> Plan:
     return replace(plan, overridden=tuple(sorted({*plan.overridden, *codes})))
 
 
-def _run_refusals(plan: Plan, situation: GuardContext, *, automatic: bool) -> list[Refusal]:
-    found = list(_always(plan, situation))
+def _run_refusals(plan: Plan, situation: GuardContext, actor: str) -> list[Refusal]:
+    found, automatic = list(_always(plan, situation)), is_automatic(actor)
     if automatic:
         found += blockers_of(plan, situation)
     if plan.answers_loss:
         convicted = failing_again_and_again if plan.intermittent else gone_by_quorum
         found += convicted(plan, situation) if automatic else serves_still(plan, situation)
     elif plan.run_kind is RunKind.FAILBACK:
-        found += returned(plan, situation)
+        found += returned(plan, situation, waits=not is_drill(actor))
     elif plan.run_kind is RunKind.REBALANCE:
         found += calm(plan, situation)
     elif plan.run_kind is RunKind.PREPARATION:
@@ -169,7 +175,7 @@ def _application_refusal(
 ) -> Refusal | None:
     """The first refusal of an application that no person overrode. Adds the rules of those before it to `named`."""
     automatic = is_automatic(actor)
-    for refusal in _application_refusals(part, plan, situation, automatic, busy):
+    for refusal in _application_refusals(part, plan, situation, actor, busy):
         if not overridden(refusal, plan, automatic=automatic):
             return refusal
         named.add(refusal.code)
@@ -180,10 +186,10 @@ def _application_refusals(
     part: ApplicationPlan,
     plan: Plan,
     situation: GuardContext,
-    automatic: bool,
+    actor: str,
     busy: Mapping[ApplicationName, RunId],
 ) -> Iterator[Refusal]:
-    name = part.application
+    name, automatic = part.application, is_automatic(actor)
     application = next((item for item in situation.policy.applications if item.name == name), None)
     if application is None and not plan.run_kind.removes_objects and part.database is None:
         yield refuse("stale-plan", f"{name} is not in the policy any more", application=name)
@@ -199,7 +205,8 @@ def _application_refusals(
         return  # what a person has ordered to go needs no mode, room or floor; a database's mode is the planner's
     # Automation and the calendar deploy only what a person has deployed.
     ordered = plan.run_kind is RunKind.DEPLOY
-    shown_only = automatic and not ordered and application.mode.rank < Mode.APPROVE.rank
+    least = Mode.RECOMMEND if is_drill(actor) else Mode.APPROVE
+    shown_only = automatic and not ordered and application.mode.rank < least.rank
     if shown_only and not is_rest_of_an_order(part, plan, situation):
         sentence = f"mode {application.mode}: automation only shows this plan"
         yield refuse("mode", sentence, f"mode={application.mode}", application=name)
@@ -208,7 +215,7 @@ def _application_refusals(
         one.database and one.database.way and name in one.database.beside for one in plan.applications
     )
     if plan.run_kind is RunKind.FAILBACK and not follows:
-        yield from application_returned(name, plan, situation)
+        yield from application_returned(name, plan, situation, waits=not is_drill(actor))
     yield from _single_writers(application, plan, situation, automatic)
     yield from _no_target(part, plan)
     yield from _shares(part, plan, situation)

@@ -247,15 +247,15 @@ def no_longer_failing(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             yield refuse("incident", f"{name} is {verdict.kind}: what was prepared for it stays", name)
 
 
-def returned(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """Refusals of a failback to a cluster that has not been healthy for `stable`, or is held down (I26)."""
+def returned(plan: Plan, situation: GuardContext, *, waits: bool = True) -> Iterator[Refusal]:
+    """Refusals of a failback to a cluster that has not been healthy for `stable`, or is held down (I26). `waits`: for `stable`."""
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
         kind = verdict.kind if verdict else VerdictKind.UNKNOWN
         if verdict is None or kind is not VerdictKind.HEALTHY:
             yield refuse("not-stable", f"{name} is {kind}: a failback goes to a healthy cluster only")
         else:
-            yield from _unsettled(verdict, situation)
+            yield from _unsettled(verdict, situation, waits)
 
 
 def stable_from(verdict: Verdict, stable_s: float) -> datetime:
@@ -265,7 +265,7 @@ def stable_from(verdict: Verdict, stable_s: float) -> datetime:
 
 
 def application_returned(
-    application: ApplicationName, plan: Plan, situation: GuardContext
+    application: ApplicationName, plan: Plan, situation: GuardContext, *, waits: bool = True
 ) -> Iterator[Refusal]:
     """The same for an application with probes of its own: it must have been healthy there for as long (I26).
 
@@ -282,15 +282,15 @@ def application_returned(
             sentence = f"{application} is {verdict.kind} at {name}: a failback needs it to be healthy there"
             yield refuse("not-stable", sentence, application=application)
         else:
-            for refusal in _unsettled(verdict, situation):
+            for refusal in _unsettled(verdict, situation, waits):
                 yield replace(refusal, application=application)
 
 
-def _unsettled(verdict: Verdict, situation: GuardContext) -> Iterator[Refusal]:
+def _unsettled(verdict: Verdict, situation: GuardContext, waits: bool) -> Iterator[Refusal]:
     """Refusals because the verdict is too recent, or held down after flapping."""
     stable = timedelta(seconds=situation.policy.fleet.timing.stable_s)
     lasting = situation.now.wall - verdict.since
-    if lasting < stable:
+    if waits and lasting < stable:
         left = (stable - lasting).total_seconds()
         yield refuse(
             "not-stable",

@@ -104,6 +104,8 @@ def _decide(
 def _is_named(found: Situation, request: PlanRequest) -> bool:
     """Whether the request is about everything, the database itself, or all of its applications."""
     asked, own = set(request.applications), {one.name for one in found.applications}
+    if request.of_drill:
+        return part_name(found.database.name) in asked
     return not asked or part_name(found.database.name) in asked or (bool(own) and own <= asked)
 
 
@@ -188,7 +190,7 @@ def _within_mode(decision: Decision, request: PlanRequest) -> Decision:
         return decision
     lossy = decision.way.lossy
     command = decision.command or (found.promote_command if lossy else found.switch_command)(decision.target)
-    if request.by_person or found.mode.rank >= Mode.APPROVE.rank:
+    if request.by_person or request.of_drill or found.mode.rank >= Mode.APPROVE.rank:
         return replace(decision, command=command)
     why = f"one of its applications has the mode {found.mode}"
     refusal = found.refuse(

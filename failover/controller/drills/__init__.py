@@ -1,0 +1,1 @@
+"""Starts drills, conducts them, and measures real incidents by the same requests."""

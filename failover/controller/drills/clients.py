@@ -1,0 +1,72 @@
+"""What the vantages' requests by name say about one run."""
+
+from collections.abc import Collection, Iterable
+from datetime import datetime
+
+from failover.controller.state.context import Context
+from failover.execution.drills.measuring import Move, recovery_of
+from failover.model.database_steps import DatabaseStep
+from failover.model.drills import Recovery
+from failover.model.ids import ApplicationName
+from failover.model.journal import Run
+from failover.model.name_samples import NameSample
+from failover.model.policy import Application, Policy
+from failover.model.steps import ChangeRecordsStep
+
+
+def fresh_s(policy: Policy) -> float:
+    """A vantage that has not asked for so long is silent."""
+    timing = policy.fleet.timing
+    return 3 * max(timing.interval_s, timing.timeout_s) + 2.0
+
+
+def mono_of(context: Context, at: datetime) -> float:
+    now = context.now()
+    return now.mono - (now.wall - at).total_seconds()
+
+
+def applications_among(policy: Policy, names: Collection[str]) -> list[Application]:
+    return [one for one in policy.applications if one.name in names]
+
+
+def recoveries_of(
+    context: Context, run: Run, began: datetime, *, ignored: Collection[str] = ()
+) -> list[Recovery]:
+    """Of the applications of a closed run that have names or a promise. `ignored`: vantages that were lost themselves."""
+    assert run.closed_at is not None
+    found, began_mono = [], mono_of(context, began)
+    for application in applications_among(context.policy, run.applications):
+        steps = [one for one in run.plan.steps if one.application == application.name]
+        if not steps or not (application.dns or application.rto_s):
+            continue
+        sent = (run.steps[one.id].intended_at for one in steps if isinstance(one, ChangeRecordsStep))
+        named = mono_of(context, min(filter(None, sent), default=began))
+        move = Move(
+            sources=run.plan.sources,
+            began_mono=began_mono,
+            named_mono=named,
+            proxied_mono=named if run.plan.answers_loss else mono_of(context, run.closed_at),
+            fresh_mono=context.now().mono - fresh_s(context.policy),
+        )
+        samples = context.name_samples.since(application.name, began_mono)
+        found.append(recovery_of(application, (one for one in samples if one.vantage not in ignored), move))
+    return found
+
+
+class Switches:
+    """The announced switches of databases in these runs: each from its first change of a role to the end of its run."""
+
+    def __init__(self, context: Context, runs: Iterable[Run]) -> None:
+        self._windows: list[tuple[Collection[ApplicationName], float, float]] = []
+        for run in runs:
+            end = mono_of(context, run.closed_at) + fresh_s(context.policy) if run.closed_at else float("inf")
+            for step in (one for one in run.plan.steps if isinstance(one, DatabaseStep)):
+                if (sent := run.steps[step.id].intended_at) is not None:
+                    users = {one.name for one in context.policy.applications_of(step.database)}
+                    self._windows.append((users, mono_of(context, sent), end))
+
+    def excuse(self, sample: NameSample) -> bool:
+        return any(
+            sample.application in users and begin <= sample.at_mono <= end
+            for users, begin, end in self._windows
+        )

@@ -1,0 +1,224 @@
+"""The verbs about drills. The calendar gives them too."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from failover.controller.decisions.hold_commands import find_domain
+from failover.controller.decisions.verbs import Verbs, verb
+from failover.controller.drills import readiness
+from failover.controller.state.caller import Caller
+from failover.controller.state.context import Context
+from failover.execution.drills.turns import began_for, next_domain, taking_part
+from failover.execution.runs.outcome import outcome_of
+from failover.model import api
+from failover.model.codec import from_plain, to_plain
+from failover.model.drills import (
+    DRILL_PREFIX,
+    DRILLS,
+    Drill,
+    DrillBegan,
+    DrillEnded,
+    DrillOutcome,
+    DrillTurned,
+    How,
+    Lag,
+)
+from failover.model.errors import Refused, UsageError
+from failover.model.ids import VantageName
+from failover.model.journal import Entry, RunState
+from failover.model.plan import Plan, RunKind
+from failover.model.reasons import Refusal
+from failover.model.text import one_line, some
+from failover.status.conditions import conditions_of
+from failover.status.document import Status
+
+Execute = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
+SENTENCE_MAX = 1000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Prepared:
+    """`answer`: of the command `plan`. `faults`: what a drill of the way `plan` has found."""
+
+    began: DrillBegan
+    answer: api.Data
+    refusals: tuple[Refusal, ...]
+    faults: tuple[str, ...] = ()
+
+
+@dataclass(eq=False, kw_only=True)
+class DrillCommands:
+    """`seen`: when each vantage last reported. `validate`: the problems of `validate --live`. `lock`: held while a drill changes."""
+
+    context: Context
+    execute: Execute
+    status: Callable[[], Status]
+    seen: Mapping[VantageName, float]
+    validate: Callable[[], Awaitable[str]]
+    alone: bool
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+    @property
+    def verbs(self) -> Verbs:
+        return {
+            **verb(api.DRILL_PLAN, self.plan),
+            **verb(api.DRILL_RUN, self.run),
+            **verb(api.DRILL_STOP, self.stop),
+        }
+
+    async def plan(self, request: api.Drilling, caller: Caller) -> api.Data:
+        found = await self._prepare(request, caller)
+        began = found.began
+        return {
+            "name": began.drill.name,
+            "domain": began.domain,
+            "how": began.drill.how.value,
+            "hold_s": began.drill.hold_s,
+            "drain": found.answer,
+            "stays": list(began.stays),
+            "refusals": to_plain(found.refusals),
+        }
+
+    async def run(self, request: api.Drilling, caller: Caller) -> api.Data:
+        async with self.lock:
+            found = await self._prepare(request, caller)
+            began, ended = found.began, await self._without_runs(found)
+            answer = _answer(began, ended)
+            await self._journal([began, *filter(None, [ended])], caller, answer)
+            if ended is not None:
+                return answer
+            drain = api.Starting(**drain_of(began), hash=found.answer["hash"])
+            try:
+                await self.execute(api.START, drain, Caller(actor=f"{DRILL_PREFIX}{began.id}", brief=True))
+            except Refused as error:
+                ended = _refused(began, error.refusals)
+                await self.context.append([(DRILLS, ended)])
+            return _answer(began, ended)
+
+    async def stop(self, request: api.Said, caller: Caller) -> api.Data:
+        async with self.lock:
+            record = self.context.journal.drills.under_way
+            if record is None:
+                raise Refused([Refusal(code="no-drill", sentence="no drill is under way")])
+            held = ", once `failover resume` ends the pause" * (self.context.operator_state.pause is not None)
+            already = " already" * (record.turned is not None)
+            answer = {"drill": record.id, "outcome": None, "sentence": f"it turns home{already}{held}"}
+            reason = f"{caller.actor} stopped it" + f": {request.reason}" * bool(request.reason)
+            await self._journal(
+                [DrillTurned(id=record.id, outcome=DrillOutcome.STOPPED, reason=reason)], caller, answer
+            )
+            return answer
+
+    async def _journal(self, events: list[Entry], caller: Caller, answer: api.Data) -> None:
+        await self.context.append([*((DRILLS, one) for one in events), *caller.receipt(answer)])
+
+    async def _without_runs(self, found: Prepared) -> DrillEnded | None:
+        """The end of a drill that moves nothing."""
+        began = found.began
+        if found.refusals:
+            return _refused(began, found.refusals)
+        if began.drill.how is not How.PLAN:
+            return None
+        faults = "; ".join(filter(None, (*found.faults, await self.validate())))
+        passed = f"the loss of {began.domain} has a complete plan, and every cluster, zone and database passes the live check"
+        outcome = DrillOutcome.FAILED if faults else DrillOutcome.PASSED
+        return DrillEnded(id=began.id, outcome=outcome, sentence=one_line(faults or passed, SENTENCE_MAX))
+
+    async def _prepare(self, request: api.Drilling, caller: Caller) -> Prepared:
+        context = self.context
+        if self.alone:
+            raise UsageError("a drill needs a running controller, which measures it and brings it home")
+        drill, history = _find(context, request.name), context.journal.drills
+        domain = find_domain(context.policy.fleet, request.domain or next_domain(drill, history))
+        if str(domain) not in drill.domains:
+            raise UsageError(f"{domain} is no domain of drill {drill.name}; it has {some(drill.domains)}")
+        moves, stays = taking_part(drill, domain, context.policy, context.databases.states(context.now()))
+        began = began_for(drill, str(domain), context.policy, context.now().wall, context.journal.head)
+        began = replace(began, actor=caller.actor, reason=request.reason, moves=moves, stays=stays)
+        plans, planner = drill.how is How.PLAN, Caller(actor=f"{DRILL_PREFIX}{began.id}")
+        # A person's what-if, since a loss is answered in every mode by somebody.
+        loss = api.Planning(assume_down=[began.domain], applications=drill.applications, looks=True)
+        answer = await (
+            self.execute(api.PLAN, loss, Caller(actor="drill"))
+            if plans
+            else self.execute(api.PLAN, api.Planning(**drain_of(began)), planner)
+        )
+        plan: Plan = from_plain(Plan, answer["plan"])
+        (outcome,) = (await context.survivability([domain])).outcomes
+        unsurvived, refusals = list(readiness.of_the_loss(outcome, moves)), list[Refusal]()
+        if (other := context.journal.drills.under_way) is not None:
+            refusals.append(Refusal(code="drill", sentence=f"drill {other.id} is under way"))
+        began = replace(began, lags=tuple(self._lags(plan)))
+        if plans:
+            missing = (one.sentence for one in outcome_of(plan).missing if one.code not in FOR_A_PERSON)
+            faults = (*(one.sentence for one in unsurvived), *missing)
+            return Prepared(began=began, answer=answer, refusals=tuple(refusals), faults=faults)
+        if not refusals:
+            conditions = conditions_of(self.status(), context.now().wall.timestamp())
+            refusals += readiness.of_the_moment(context, drill, conditions)
+            refusals += (*_of_the_plan(began, plan, answer), *unsurvived)
+            refusals += readiness.of_the_requests(
+                context, drill, [one.application for one in plan.applications], self.seen
+            )
+        return Prepared(
+            began=began,
+            answer=answer,
+            refusals=tuple({one.code: one for one in reversed(refusals)}.values())[::-1],
+        )
+
+    def _lags(self, plan: Plan) -> Iterator[Lag]:
+        now = self.context.now()
+        for move in (part.database for part in plan.applications if part.database is not None):
+            if move.target is not None and move.target != move.source and not plan.hypothetical:
+                database = self.context.policy.database(move.database)
+                seconds = self.context.databases.state(database, now).lag_s(move.target, now)
+                yield Lag(database=database.name, rpo_s=database.rpo_s, seconds=seconds and round(seconds, 1))
+
+
+FOR_A_PERSON = ("no-writer", "single-writer", "manual")
+"""What a loss leaves to a person is no fault of its plan."""
+
+
+def drain_of(began: DrillBegan) -> api.Data:
+    """The fields of the request for its drain."""
+    reason = f"drill {began.drill.name}" + f": {began.reason}" * bool(began.reason)
+    return {
+        "kind": RunKind.DRAIN.value,
+        "domain": began.domain,
+        "applications": began.moves,
+        "reason": one_line(reason, api.REASON_MAX),
+    }
+
+
+def _of_the_plan(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[Refusal]:
+    if not began.moves or (
+        plan.is_empty and outcome_of(plan).state is RunState.DONE and not answer["refusals"]
+    ):
+        yield Refusal(code="nothing-moves", sentence=f"nothing that takes part runs in {began.domain}")
+        return
+    yield from (replace(from_plain(Refusal, one), overridable=False) for one in answer["refusals"])
+    if not answer["refusals"] and (outcome := outcome_of(plan)).state is not RunState.DONE:
+        yield Refusal(code="incomplete", sentence=f"the plan of its drain is not complete: {outcome.summary}")
+
+
+def _find(context: Context, name: str) -> Drill:
+    drills = {one.name: one for one in context.policy.drills}
+    if name in drills or (not name and len(drills) == 1):
+        return drills[name] if name else next(iter(drills.values()))
+    there = f"there are {some(drills)}" if drills else "the policy has none"
+    raise UsageError(
+        f"there is no drill {name!r}; {there}" if name or not drills else f"name a drill; {there}"
+    )
+
+
+def _refused(began: DrillBegan, refusals: tuple[Refusal, ...]) -> DrillEnded:
+    sentence = one_line("; ".join(one.sentence for one in refusals), SENTENCE_MAX)
+    return DrillEnded(id=began.id, outcome=DrillOutcome.REFUSED, sentence=sentence)
+
+
+def _answer(began: DrillBegan, ended: DrillEnded | None) -> api.Data:
+    if ended is None:
+        return {"drill": began.id, "outcome": None, "sentence": f"it drains {began.domain}"}
+    return {"drill": began.id, "outcome": ended.outcome.value, "sentence": ended.sentence}

@@ -1,0 +1,190 @@
+"""Advances the drill under way from the controller's turn: it looks, lets `next_move` decide, and carries that out."""
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import assert_never
+
+from failover.controller.drills.clients import Switches, fresh_s, mono_of, recoveries_of
+from failover.controller.drills.commands import Execute, drain_of
+from failover.controller.drills.incidents import measure_incidents
+from failover.controller.drills.readiness import unhealthy
+from failover.controller.state.caller import Caller
+from failover.controller.state.context import Context
+from failover.execution.drills.conduct import Abort, End, GoHome, Measure, Sight, Wait, next_move
+from failover.execution.drills.ending import ending
+from failover.execution.drills.fold import DrillRecord
+from failover.execution.drills.measuring import counted_in, too_many_failures
+from failover.health.expectation import predicted_detection_s
+from failover.model import api
+from failover.model.databases import part_name
+from failover.model.drills import DRILLS, DrillMeasured, DrillTurned, Recovery, Requests
+from failover.model.errors import Conflict, Refused, StoreError, UsageError
+from failover.model.ids import ApplicationName
+from failover.model.journal import AbortRequested, Run
+from failover.model.plan import RunKind
+from failover.model.text import one_line
+from failover.supervision import cancel_and_wait, start_task
+
+LOOK_EVERY_S, RETRY_S, WINDOW_S = 1.0, 5.0, 60.0
+PATIENCE_S = 120.0
+"""So long its failback may be refused before it gives up and pages."""
+
+
+class Conductor:
+    """It has a task of its own, since a failback takes time to plan. It remembers nothing that a new leader needs."""
+
+    def __init__(self, context: Context, execute: Execute, lock: asyncio.Lock) -> None:
+        self._context, self._execute, self._lock = context, execute, lock
+        self._task: asyncio.Task[None] | None = None
+        self._next_mono = 0.0
+        self._counted: tuple[str, float, Requests] = ("", 0.0, Requests())
+        """The drill, the second up to which its requests are counted, and their counts."""
+        self._refused: tuple[float, str] | None = None
+        """Since when its failback is refused, and why."""
+
+    def consider(self) -> None:
+        context, now = self._context, self._context.now().mono
+        wanted = context.journal.drills.under_way is not None or context.policy.measures_clients
+        idle = (self._task is None or self._task.done()) and not self._lock.locked()
+        if wanted and idle and now >= self._next_mono and not context.doubt:
+            self._next_mono = now + LOOK_EVERY_S
+            self._task = start_task(self._turn, context.report_defect)
+
+    async def stop(self) -> None:
+        await cancel_and_wait(self._task)
+
+    async def _turn(self) -> None:
+        with suppress(StoreError, Conflict):  # told where it began, and tried again
+            async with self._lock:
+                if (record := self._context.journal.drills.under_way) is not None:
+                    await self._advance(record)
+            await measure_incidents(self._context)
+
+    async def _advance(self, record: DrillRecord) -> None:
+        context = self._context
+        runs = tuple(run for run in context.runs.values() if run.actor == record.actor_of_runs)
+        requests = self._count(record, runs)
+        move = next_move(record, self._look(record, runs))
+        self._refused = self._refused if isinstance(move, GoHome | End) else None
+        match move:
+            case Wait():
+                context.drill_doing = move.doing
+            case DrillTurned():
+                await context.append([(DRILLS, move)])
+                self._next_mono = 0.0
+            case Abort():
+                reason = record.turned.reason if record.turned else ""
+                await context.append(
+                    [(move.run.id, AbortRequested(actor=record.actor_of_runs, reason=reason))]
+                )
+            case Measure():
+                recoveries = tuple(self._recoveries(record, runs[0]))
+                await context.append(
+                    [(DRILLS, DrillMeasured(id=record.id, recoveries=recoveries, requests=requests))]
+                )
+            case GoHome():
+                await self._go_home(record)
+            case End():
+                ended = ending(record, runs, requests, move.stranded)
+                await context.append([(DRILLS, ended)])
+                context.drill_doing, self._refused = "", None
+                context.emit_event("drill.ended", f"drill {record.id} {ended.outcome}: {ended.sentence}")
+            case _:
+                assert_never(move)
+
+    def _look(self, record: DrillRecord, runs: tuple[Run, ...]) -> Sight:
+        context, own = self._context, {run.id for run in runs}
+        measures = bool(runs) and runs[0].state.final and record.measured is None and record.turned is None
+        losses = [f"run {one.id} comes first" for one in context.runs_under_way() if one.id not in own]
+        warms_up = context.judgement.warm_up is not None
+        return Sight(
+            now=context.now().wall,
+            runs=runs,
+            away=any(one.run in own for one in context.history.displacements),
+            paused=context.operator_state.pause is not None,
+            measurable=measures
+            and all(one.seconds is not None for one in recoveries_of(context, runs[0], record.began_at)),
+            failing=self._failing(record, runs) if record.turned is None else "",
+            unhealthy="" if warms_up else unhealthy(context),
+            barred=self._barred(runs) if runs else "",
+            first=next(iter(losses), "the answer to a loss comes first" * context.deciding),
+        )
+
+    def _barred(self, runs: Sequence[Run]) -> str:
+        """A failback would also undo the moves of others away from these clusters."""
+        context, sources = self._context, set(runs[0].plan.sources)
+        for one in context.history.displacements:
+            if one.run != runs[0].id and sources.intersection(one.plan.sources):
+                return f"run {one.run} has moved away from it too"
+        for verdict in filter(None, map(context.judgement.of_cluster, sorted(sources))):
+            if verdict.kind.no_longer_serves and (verdict.confirmed or verdict.data_confirmed):
+                return f"{verdict.subject.cluster} is {verdict.kind}"
+        if self._refused is not None and context.now().mono - self._refused[0] > PATIENCE_S:
+            return f"its failback is refused: {self._refused[1]}"
+        return ""
+
+    async def _go_home(self, record: DrillRecord) -> None:
+        context = self._context
+        known = {
+            *(one.name for one in context.policy.applications),
+            *(part_name(one.name) for one in context.policy.databases),
+        }
+        named = [one for one in record.began.moves if one in known]
+        fields = {**drain_of(record.began), "kind": RunKind.FAILBACK.value, "applications": named}
+        try:
+            answer = await self._execute(
+                api.START, api.Starting(**fields, hash=""), Caller(actor=record.actor_of_runs, brief=True)
+            )
+            why = "" if answer["run"] else "it has nothing to change"
+        except (Refused, UsageError) as error:
+            why = one_line(error, 500)
+        since = self._refused[0] if self._refused is not None else context.now().mono
+        self._refused = (since, why) if why else None
+        context.drill_doing = f"its failback is refused: {why}" if why else "it goes home"
+        self._next_mono = context.now().mono + (RETRY_S if why else LOOK_EVERY_S)
+
+    # -- requests by name ----------------------------------------------------------------------------------------------
+
+    def _watched(self, record: DrillRecord) -> list[ApplicationName]:
+        """Those that move, and those whose database does."""
+        policy, began = self._context.policy, record.began
+        users = (one.name for name in began.drill.databases for one in policy.applications_of(name))
+        return list(dict.fromkeys((*began.moves, *users)))
+
+    def _failing(self, record: DrillRecord, runs: Sequence[Run]) -> str:
+        context, switches = self._context, Switches(self._context, runs)
+        since = max(mono_of(context, record.began_at), context.now().mono - WINDOW_S)
+        for name in self._watched(record):
+            samples = [one for one in context.name_samples.since(name, since) if not switches.excuse(one)]
+            if sentence := too_many_failures(samples, record.began.drill.stop_at):
+                return sentence
+        return ""
+
+    def _count(self, record: DrillRecord, runs: Sequence[Run]) -> Requests:
+        """The latest seconds are counted anew each time, since reports come late. A new leader counts what it has heard."""
+        context, excuse = self._context, Switches(self._context, runs).excuse
+        if self._counted[0] != record.id:
+            self._counted = (record.id, mono_of(context, record.began_at), Requests())
+        _, since, settled = self._counted
+        until = max(since, context.now().mono - fresh_s(context.policy))
+        samples = [one for name in self._watched(record) for one in context.name_samples.since(name, since)]
+        settled = counted_in(settled, [one for one in samples if one.at_mono <= until], excuse)
+        self._counted = (record.id, until, settled)
+        found = counted_in(settled, [one for one in samples if one.at_mono > until], excuse)
+        journaled = record.measured.requests if record.measured is not None else found
+        return found if found.asked >= journaled.asked and found.failed >= journaled.failed else journaled
+
+    def _recoveries(self, record: DrillRecord, drain: Run) -> list[Recovery]:
+        fleet = self._context.policy.fleet
+        predicted = max(
+            (
+                predicted_detection_s(fleet, fleet.region_of[one])
+                for one in drain.plan.sources
+                if one in fleet.region_of
+            ),
+            default=0.0,
+        )
+        found = recoveries_of(self._context, drain, record.began_at)
+        return [replace(one, predicted_s=round(predicted, 1)) for one in found]

@@ -1,0 +1,58 @@
+"""Measures the runs that have answered a real loss by the same requests as a drill, and journals that once for each."""
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from failover.controller.drills.clients import recoveries_of
+from failover.controller.state.context import Context
+from failover.model.drills import DRILLS, IncidentMeasured, Lag
+from failover.model.journal import Run
+
+PATIENCE_S, TOO_OLD_S = 600.0, 900.0
+"""After a run's end: so long resolvers may take, and from then on it is not measured any more."""
+
+
+async def measure_incidents(context: Context) -> None:
+    if not context.policy.measures_clients:
+        return
+    measured, now = {one.run for one in context.journal.drills.incidents}, context.now().wall
+    for run in list(context.runs.values()):
+        if not (run.plan.answers_loss and run.committed and run.closed_at) or run.id in measured:
+            continue
+        if (age_s := (now - run.closed_at).total_seconds()) > TOO_OLD_S:
+            continue
+        fleet, began = context.policy.fleet, run.failed_at or _first_failure(context, run) or run.opened_at
+        regions = {fleet.region_of.get(name) for name in run.plan.sources}
+        lost = {one.name for one in fleet.vantages if one.region in regions}
+        found = tuple(recoveries_of(context, run, began, ignored=lost))
+        if age_s > PATIENCE_S or all(one.seconds is not None for one in found):
+            lags = tuple(_lags(context, run, began))
+            event = IncidentMeasured(
+                run=run.id, domain=str(run.plan.domain), began_at=began, recoveries=found, lags=lags
+            )
+            await context.append([(DRILLS, event)])
+
+
+def _first_failure(context: Context, run: Run) -> datetime | None:
+    """Of a person's run: the outage began before the command."""
+    verdicts = filter(None, map(context.judgement.of_cluster, run.plan.sources))
+    firsts = [
+        context.now().wall_of(one.first_failure_mono)
+        for one in verdicts
+        if one.first_failure_mono is not None
+    ]
+    return min([*firsts, run.opened_at]) if firsts else None
+
+
+def _lags(context: Context, run: Run, began: datetime) -> Iterator[Lag]:
+    """A promotion with loss may lose the writes from `safe_until` to the outage."""
+    promised = {one.name: one.rpo_s for one in context.policy.databases}
+    for move in (part.database for part in run.plan.applications if part.database and part.left_out is None):
+        if move.way is not None:
+            safe = move.safe_until
+            behind = None if safe is None else round(max(0.0, (began - safe).total_seconds()), 1)
+            yield Lag(
+                database=move.database,
+                rpo_s=promised.get(move.database),
+                seconds=behind if move.way.lossy else 0.0,
+            )

@@ -1,0 +1,97 @@
+"""Says why a drill must not start now. It overrides nothing, so none of these refusals can be overridden."""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from datetime import timedelta
+
+from failover.controller.drills.clients import applications_among, fresh_s
+from failover.controller.state.context import Context
+from failover.execution.drills.measuring import too_many_failures
+from failover.model.drills import Drill
+from failover.model.endpoints import has_endpoint
+from failover.model.ids import ClusterName, VantageName
+from failover.model.reasons import Refusal
+from failover.model.text import short_duration, some
+from failover.model.verdict import VerdictKind
+from failover.planner.survival import LossOutcome
+from failover.policy.cron import first_due
+from failover.status.condition import Condition, Severity
+
+
+def of_the_moment(context: Context, drill: Drill, conditions: Iterable[Condition]) -> Iterator[Refusal]:
+    if (pause := context.operator_state.pause) is not None:
+        yield Refusal(code="paused", sentence=f"automation is paused by {pause.by}")
+    for run in context.open_runs():
+        yield Refusal(code="busy", sentence=f"run {run.id} is {run.state}")
+    for one in (one for one in conditions if one.severity is Severity.PAGE):
+        yield Refusal(
+            code="paging", sentence=f"something pages: {one.sentence.rstrip('.')}", evidence=(one.code,)
+        )
+    for domain in dict.fromkeys(one.domain for one in context.history.displacements):
+        yield Refusal(code="away", sentence=f"{domain} has not failed back")
+    if sentence := unhealthy(context):
+        yield Refusal(code="not-healthy", sentence=sentence)
+    now = context.now().wall
+    for other in (one for one in context.policy.drills if one.cron and not one.suspended):
+        due = first_due(other.cron, other.timezone, now)
+        if due is not None and due < now + timedelta(seconds=drill.hold_s):
+            sentence = f"its hold of {short_duration(drill.hold_s)} reaches into drill {other.name}, which is due at {due:%H:%M %Z}"
+            yield Refusal(code="next-drill", sentence=sentence)
+
+
+def unhealthy(context: Context) -> str:
+    """Names the clusters that are not known to serve well; "" if there are none."""
+    fleet = context.policy.fleet
+    verdicts = (one for one in context.judgement.verdicts if one.subject.application is None)
+    return some(
+        f"{one.subject.cluster} is {one.kind}"
+        for one in verdicts
+        if has_endpoint(fleet, ClusterName(one.subject.cluster))
+        and not (one.kind is VerdictKind.HEALTHY or (one.kind is VerdictKind.UNKNOWN and one.serves))
+    )
+
+
+def of_the_loss(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusal]:
+    """A loss that needs a person for a database counts as survived, if a copy could take over."""
+    reasons = [
+        f"{one.workload} would lack {one.missing} replicas"
+        for one in outcome.short
+        if one.application in moves
+    ]
+    reasons += [one.sentence for one in outcome.names if one.certain and one.application in moves]
+    reasons += [
+        one.sentence for one in outcome.databases if one.copy is None and set(one.applications) & set(moves)
+    ]
+    reasons += ["too few vantages would see it"] * (not outcome.witnessed)
+    reasons += [f"{some(outcome.unseen)} could not be read lately"] * bool(outcome.unseen)
+    if reasons:
+        sentence = f"the loss of {outcome.domains[0]} would not be survived: {some(reasons, 3)}"
+        yield Refusal(code="not-survived", sentence=sentence)
+
+
+def of_the_requests(
+    context: Context, drill: Drill, moves: Collection[str], seen: Mapping[VantageName, float]
+) -> Iterator[Refusal]:
+    """`seen`: when each vantage last reported."""
+    since, asking = context.now().mono - fresh_s(context.policy), set[str]()
+    applications = applications_among(context.policy, moves)
+    for application in applications:
+        samples = context.name_samples.since(application.name, since)
+        asking |= {one.vantage for one in samples}
+        if application.rto_s and not application.dns:
+            sentence = (
+                f"{application.name} promises an rto, and has no DNS name by which vantages could measure it"
+            )
+            yield Refusal(code="unmeasured", sentence=sentence)
+        for name in dict.fromkeys(one.name for one in application.dns):
+            own = [one for one in samples if one.name == name]
+            if not any(one.succeeded for one in own):
+                why = own[-1].detail if own else "no vantage has asked for it lately"
+                yield Refusal(
+                    code="unmeasured", sentence=f"no request for {name.rstrip('.')} succeeds: {why}"
+                )
+            elif sentence := too_many_failures(own, drill.stop_at):
+                yield Refusal(code="failing", sentence=sentence)
+    reporting = [one.name for one in context.policy.fleet.vantages if seen.get(one.name, since) > since]
+    if asking and (older := [one for one in reporting if one not in asking]):
+        sentence = f"vantage {some(older)} reports, but asks for no application by name: upgrade it"
+        yield Refusal(code="older-vantage", sentence=sentence)

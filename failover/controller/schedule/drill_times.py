@@ -1,0 +1,48 @@
+"""The drills of the policy as entries of the calendar."""
+
+from dataclasses import replace
+
+from failover.controller.state.context import Context
+from failover.execution.drills.turns import began_for, next_domain
+from failover.execution.guards.admission import SCHEDULE_PREFIX
+from failover.model.drills import DRILL_PREFIX, DRILLS, Drill, DrillEnded, DrillOutcome
+from failover.model.ids import ScheduleName
+from failover.model.journal import Entry, JobFinished
+from failover.model.policy import Policy
+from failover.model.schedule import JobKind, Schedule
+
+
+def schedules_of(policy: Policy) -> tuple[Schedule, ...]:
+    """The policy's own, and one for each drill with a `cron`. No schedule has a slash in its name."""
+    drills = (
+        Schedule(
+            name=ScheduleName(f"{DRILL_PREFIX}{one.name}"),
+            cron=one.cron,
+            timezone=one.timezone,
+            job=JobKind.DRAIN,
+            suspended=one.suspended,
+        )
+        for one in policy.drills
+        if one.cron
+    )
+    return (*policy.schedules, *drills)
+
+
+def drill_of(policy: Policy, schedule: str) -> Drill | None:
+    return next((one for one in policy.drills if f"{DRILL_PREFIX}{one.name}" == schedule), None)
+
+
+def unplayed(context: Context, finished: JobFinished) -> list[tuple[str, Entry]]:
+    """The entries of a drill that was due, and whose job did not get as far as to journal it."""
+    drill = drill_of(context.policy, finished.schedule)
+    if drill is None or finished.result == "done":
+        return []
+    domain = next_domain(drill, context.journal.drills)
+    began = began_for(drill, domain, context.policy, context.now().wall, context.journal.head)
+    missed = finished.result == "missed"
+    ended = DrillEnded(
+        id=began.id,
+        outcome=DrillOutcome.MISSED if missed else DrillOutcome.REFUSED,
+        sentence="it " * missed + finished.sentence,
+    )
+    return [(DRILLS, replace(began, actor=f"{SCHEDULE_PREFIX}{finished.schedule}")), (DRILLS, ended)]

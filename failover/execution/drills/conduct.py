@@ -1,0 +1,130 @@
+"""Decides what a drill does next, from its entries, its runs and the present fleet. A new leader decides the same."""
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import TypeAlias
+
+from failover.execution.drills.fold import DrillRecord
+from failover.execution.runs.outcome import outcome_of
+from failover.execution.runs.step_gate import gives_way
+from failover.model.drills import DrillOutcome, DrillTurned
+from failover.model.journal import Run, RunState
+
+FAILBACKS_MAX = 3
+MEASURES_S = 120.0
+"""So long after its drain a drill waits for resolvers, also if it holds for less."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sight:
+    """The present. `runs`: the drill's own, in order. `away`: something that they moved has not failed back.
+
+    The others are sentences, or "". `failing`: too many requests fail. `unhealthy`: a cluster is. `barred`: it must not go home.
+    `first`: a run that comes first. `measurable`: every application's recovery is known.
+    """
+
+    now: datetime
+    runs: tuple[Run, ...]
+    away: bool
+    paused: bool = False
+    measurable: bool = False
+    failing: str = ""
+    unhealthy: str = ""
+    barred: str = ""
+    first: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    doing: str
+
+
+@dataclass(frozen=True, slots=True)
+class Abort:
+    run: Run
+
+
+@dataclass(frozen=True, slots=True)
+class Measure:
+    pass
+
+
+@dataclass(frozen=True, slots=True)
+class GoHome:
+    pass
+
+
+@dataclass(frozen=True, slots=True)
+class End:
+    """`stranded`: why it is not home; "" if it is."""
+
+    stranded: str = ""
+
+
+Move: TypeAlias = Wait | Abort | Measure | GoHome | End | DrillTurned
+
+
+def next_move(record: DrillRecord, sight: Sight) -> Move:
+    if record.turned is None and (turn := _turn(record, sight)) is not None:
+        return turn
+    if not sight.runs:
+        return End()
+    drain, last = sight.runs[0], sight.runs[-1]
+    if sight.paused and (sight.away or not last.state.final):
+        return Wait("a pause holds it where it is, until `failover resume`")
+    if not last.state.final:
+        aborts = last is drain and record.turned is not None and last.abort is None
+        return Abort(last) if aborts else Wait(f"run {last.id} is {last.state}")
+    if last is drain and record.turned is None and (holding := _hold(record, drain, sight)) is not None:
+        return holding
+    if not sight.away:
+        return End()
+    if stranded := sight.barred or _given_up(sight.runs[1:]):
+        return End(stranded)
+    return Wait(sight.first) if sight.first else GoHome()
+
+
+def _turn(record: DrillRecord, sight: Sight) -> DrillTurned | None:
+    def turned(outcome: DrillOutcome, reason: str) -> DrillTurned:
+        return DrillTurned(id=record.id, outcome=outcome, reason=reason)
+
+    if not sight.runs:
+        return turned(DrillOutcome.STOPPED, "its controller stopped before the drain began")
+    drain, homeward = sight.runs[0], len(sight.runs) > 1
+    if sight.failing:
+        where = "on the way home, " * homeward
+        return turned(DrillOutcome.FAILED if homeward else DrillOutcome.STOPPED, where + sight.failing)
+    if drain.abort is not None:
+        why = f": {drain.abort.reason}" * bool(drain.abort.reason)
+        return turned(DrillOutcome.STOPPED, f"{drain.abort.actor} aborted its drain{why}")
+    if sight.unhealthy and not homeward:
+        return turned(DrillOutcome.STOPPED, sight.unhealthy)
+    if not drain.state.final or homeward:
+        return None
+    if (outcome := outcome_of(drain.plan, drain)).state is not RunState.DONE:
+        return turned(
+            DrillOutcome.FAILED, f"its drain ended {outcome.state}: {outcome.summary or drain.sentence}"
+        )
+    return None if sight.away else turned(DrillOutcome.STOPPED, "somebody else has failed back")
+
+
+def _hold(record: DrillRecord, drain: Run, sight: Sight) -> Move | None:
+    assert drain.closed_at is not None
+    held_s, hold_s = (sight.now - drain.closed_at).total_seconds(), record.began.drill.hold_s
+    if record.measured is None:
+        due = sight.measurable or held_s >= max(hold_s, MEASURES_S)
+        return Measure() if due else Wait("it waits until every vantage is served elsewhere")
+    until = drain.closed_at + timedelta(seconds=hold_s)
+    return (
+        Wait(f"it holds {record.began.domain} away until {until:%H:%M:%S} UTC") if held_s < hold_s else None
+    )
+
+
+def _given_up(failbacks: tuple[Run, ...]) -> str:
+    """One that gave way to a loss is no attempt. A person who aborts one wants no other."""
+    tried = [one for one in failbacks if not gives_way(one)]
+    if tried and tried[-1].abort is not None:
+        return f"{tried[-1].abort.actor} aborted its failback"
+    if len(tried) < FAILBACKS_MAX:
+        return ""
+    return f"{len(tried)} failbacks did not end well: {outcome_of(tried[-1].plan, tried[-1]).summary or tried[-1].sentence}"

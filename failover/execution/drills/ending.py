@@ -1,0 +1,89 @@
+"""The last entry of a drill: its outcome against the promises, and where the time went."""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from failover.execution.drills.fold import DrillRecord
+from failover.execution.runs.displaced import landed
+from failover.model.drills import DrillEnded, DrillOutcome, How, Lag, Recovery, Requests, Span
+from failover.model.journal import Run, StepState
+from failover.model.steps import Phase
+from failover.model.text import some
+
+NAMED = 3
+
+
+def ending(record: DrillRecord, runs: Sequence[Run], requests: Requests, stranded: str) -> DrillEnded:
+    """`stranded`: why it is not home."""
+    outcome, sentence = _verdict(record, requests)
+    if stranded:
+        before = f"{sentence}; " * (outcome is not DrillOutcome.PASSED)
+        outcome, sentence = DrillOutcome.FAILED, f"{before}{record.began.domain} stays away, since {stranded}"
+    return DrillEnded(
+        id=record.id,
+        outcome=outcome,
+        sentence=sentence,
+        home=not stranded,
+        runs=tuple(run.id for run in runs),
+        changes=sum(landed(run, step) for run in runs for step in run.steps),
+        spans=tuple(_spans(record, runs)),
+        requests=requests,
+    )
+
+
+def _verdict(record: DrillRecord, requests: Requests) -> tuple[DrillOutcome, str]:
+    began = record.began
+    if record.turned is not None:
+        return record.turned.outcome, record.turned.reason
+    assert record.measured is not None
+    if faults := list(broken_promises(record.measured.recoveries, began.lags)):
+        return DrillOutcome.FAILED, "; ".join(faults[:NAMED]) + f"; and {len(faults) - NAMED} more" * (
+            len(faults) > NAMED
+        )
+    if began.drill.how is How.APPLICATION:
+        what = f"{some(began.moves)} moved away from {began.domain} and back"
+    else:
+        what = f"{began.domain} was {'drained' if began.stays else 'emptied'} and brought back"
+    if not requests.asked:
+        return DrillOutcome.PASSED, f"{what}; no application has a name that vantages could ask for"
+    failed = f"{requests.failed} of {requests.asked:,} requests" if requests.failed else "no request"
+    return (
+        DrillOutcome.PASSED,
+        f"{what}, and {failed} failed{' outside the switch of a database' * bool(requests.excused)}",
+    )
+
+
+def broken_promises(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iterator[str]:
+    """Unknown keeps no promise."""
+    for one in recoveries:
+        if one.seconds is None:
+            yield f"the recovery of {one.application} is unknown: {one.note}"
+        elif one.kept is False:
+            predicted = f" and {one.predicted_s:.0f} s of predicted detection" * bool(one.predicted_s)
+            took = "may have taken" if one.at_most else "took"
+            yield f"{one.application} {took} {one.seconds:.0f} s{predicted}, and promises {one.rto_s:g} s"
+    for lag in (one for one in lags if one.rpo_s is not None and not one.kept):
+        behind = "an unknown time" if lag.seconds is None else f"{lag.seconds:.1f} s"
+        yield f"the copy of {lag.database} was {behind} behind, and it promises {lag.rpo_s:g} s"
+
+
+def _spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
+    """Each phase of the drain begins where the one before has ended. A step counts for its phase once it is done."""
+    if not runs:
+        return
+
+    def second(at: datetime) -> float:
+        return round((at - record.began_at).total_seconds(), 1)
+
+    drain = runs[0]
+    ends: dict[str, float] = {Phase.DECIDE: second(drain.opened_at)}
+    for step in (one for one in drain.plan.steps if drain.steps[one.id].state is StepState.DONE):
+        ends[step.phase] = max(ends.get(step.phase, 0.0), second(drain.steps[step.id].since))
+    moved = [one.seconds for one in (record.measured.recoveries if record.measured else ()) if one.seconds]
+    ends |= {"clients-moved": max(moved)} if moved else {}
+    ends |= {"hold": second(runs[1].opened_at)} if len(runs) > 1 and record.measured is not None else {}
+    ends |= {"failback": second(runs[-1].closed_at)} if len(runs) > 1 and runs[-1].closed_at else {}
+    begin = 0.0
+    for phase, end in sorted(ends.items(), key=lambda one: one[1]):
+        yield Span(phase=str(phase), begin_s=begin, end_s=max(begin, end))
+        begin = max(begin, end)

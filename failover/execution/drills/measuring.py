@@ -1,0 +1,107 @@
+"""Turns requests by name into times of recovery, counts, and the verdict that too many fail."""
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+
+from failover.model.drills import Recovery, Requests
+from failover.model.ids import ClusterName
+from failover.model.name_samples import NameSample
+from failover.model.policy import Application
+from failover.model.text import some
+
+FAILURES_MIN, VANTAGES_MIN = 3, 2
+BY_CHANCE = 0.001
+"""Failures are too many if a share of `stopAt` would bring so many this rarely."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Move:
+    """Monotonic seconds of one application's move. `named_mono`: its names were changed. `fresh_mono`: a vantage that has not
+    asked since counts as silent. `proxied_mono`: from then on, a success behind a proxy cannot come from the sources.
+    """
+
+    sources: Collection[ClusterName]
+    began_mono: float
+    named_mono: float
+    proxied_mono: float
+    fresh_mono: float
+
+
+def recovery_of(application: Application, samples: Iterable[NameSample], move: Move) -> Recovery:
+    """The time until the last vantage was sent elsewhere for good, and was served there."""
+    unknown = Recovery(application=application.name, rto_s=application.rto_s)
+    if not application.dns:
+        return replace(unknown, note="it has no DNS name that vantages could ask for")
+    series: dict[tuple[str, str], list[NameSample]] = defaultdict(list)
+    for sample in (one for one in samples if one.succeeded is not None):
+        series[sample.vantage, sample.name].append(sample)
+    heard = {key: each for key, each in series.items() if each[-1].at_mono >= move.fresh_mono}
+    if unheard := {one.name for one in application.dns} - {name for _, name in heard}:
+        return replace(unknown, note=f"no vantage could ask for {some(sorted(unheard))}")
+    arrivals = {key: _arrival(each, move) for key, each in heard.items()}
+    if waiting := sorted({vantage for (vantage, _), at in arrivals.items() if at is None}):
+        return replace(unknown, note=f"no request from {some(waiting)} has succeeded elsewhere")
+    seconds = round(max(at for at in arrivals.values() if at is not None) - move.began_mono, 1)
+    if all(map(_is_placed, heard.values())):
+        return replace(unknown, seconds=seconds)
+    note = "its addresses are no cluster's, as behind a proxy, so where requests arrive is unknown"
+    return replace(unknown, seconds=seconds, at_most=True, note=note)
+
+
+def _is_placed(series: Sequence[NameSample]) -> bool:
+    return any(one.leads_to for one in series)
+
+
+def _arrival(series: Sequence[NameSample], move: Move) -> float | None:
+    if _is_placed(series):
+        old = [one.at_mono for one in series if any(name in move.sources for name in one.leads_to)]
+        after = max([move.named_mono, *old])
+    else:
+        after = max([move.proxied_mono, *(one.at_mono for one in series if not one.succeeded)])
+    return next((one.at_mono for one in series if one.at_mono > after and one.succeeded), None)
+
+
+def counted_in(
+    before: Requests, samples: Sequence[NameSample], excused: Callable[[NameSample], bool]
+) -> Requests:
+    failed = [one for one in samples if one.succeeded is False]
+    waived, heard = sum(map(excused, failed)), {one.vantage for one in samples if one.succeeded is not None}
+    return Requests(
+        succeeded=before.succeeded + sum(one.succeeded is True for one in samples),
+        failed=before.failed + len(failed) - waived,
+        excused=before.excused + waived,
+        unknown=before.unknown + sum(one.succeeded is None for one in samples),
+        vantages=tuple(sorted({*before.vantages, *heard})),
+    )
+
+
+def too_many_failures(samples: Sequence[NameSample], stop_at: float) -> str:
+    """A sentence if more than `stop_at` percent of one application's requests fail, and neither chance nor one vantage explains it."""
+    known = [one for one in samples if one.succeeded is not None]
+    failed = [one for one in known if not one.succeeded]
+    vantages = sorted({one.vantage for one in failed})
+    if len(failed) < FAILURES_MIN or len(vantages) < min(VANTAGES_MIN, len({one.vantage for one in known})):
+        return ""
+    if _chance_of_at_least(len(failed), len(known), stop_at / 100) >= BY_CHANCE:
+        return ""
+    last = failed[-1]
+    return (
+        f"{len(failed)} of {len(known)} requests for {last.application} by name failed, from {some(vantages)}; "
+        f"the limit is {stop_at:g} % ({last.name.rstrip('.')}: {last.detail or 'no answer'})"
+    )
+
+
+def _chance_of_at_least(count: int, among: int, share: float) -> float:
+    if not 0 < share < 1:
+        return share
+    terms = (
+        math.lgamma(among + 1)
+        - math.lgamma(one + 1)
+        - math.lgamma(among - one + 1)
+        + one * math.log(share)
+        + (among - one) * math.log1p(-share)
+        for one in range(count)
+    )
+    return 1 - sum(map(math.exp, terms))

@@ -1,0 +1,55 @@
+"""Whose turn it is in a drill, and what takes part."""
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from failover.execution.drills.fold import DrillHistory
+from failover.model.databases import part_name
+from failover.model.drills import Drill, DrillBegan
+from failover.model.ids import ApplicationName, DatabaseName, Domain
+from failover.model.policy import Policy
+from failover.model.replication import DatabaseState
+from failover.model.text import some
+
+
+def next_domain(drill: Drill, history: DrillHistory) -> str:
+    """The one after the last that was played. One that was refused or missed keeps its turn."""
+    played = (
+        one.began.domain
+        for one in reversed(history.of(drill.name))
+        if one.outcome is None or one.outcome.played
+    )
+    last = next((one for one in played if one in drill.domains), drill.domains[-1])
+    return drill.domains[(drill.domains.index(last) + 1) % len(drill.domains)]
+
+
+def began_for(drill: Drill, domain: str, policy: Policy, at: datetime, head: int) -> DrillBegan:
+    """`head`: of the journal. It makes the id unique."""
+    return DrillBegan(
+        id=f"{drill.name}-{at:%Y%m%d-%H%M}-{head + 1}",
+        drill=drill,
+        fleet=policy.fleet.name,
+        domain=domain,
+        actor="",
+        generation=policy.generation,
+    )
+
+
+def taking_part(
+    drill: Drill, domain: Domain, policy: Policy, databases: Mapping[DatabaseName, DatabaseState]
+) -> tuple[tuple[ApplicationName, ...], tuple[str, ...]]:
+    """The applications and databases that its runs name, and sentences about those of the domain that stay."""
+    inside = {one.name for one in policy.fleet.clusters_in(domain)}
+    asked = [one for one in policy.applications if not drill.applications or one.name in drill.applications]
+    stays, held = [], set[ApplicationName]()
+    for name, state in databases.items():
+        if name not in drill.databases and state.writer in inside:
+            beside = [one.name for one in policy.applications if one.beside == name]
+            held |= set(beside)
+            if not drill.applications or any(one in asked for one in policy.applications_of(name)):
+                stays.append(
+                    f"database {name} stayed in {state.writer}"
+                    + f", and {some(beside)} beside it" * bool(beside)
+                )
+    moves = [one.name for one in asked if one.name not in held and inside.intersection(one.clusters)]
+    return (*moves, *map(part_name, drill.databases)), tuple(stays)
