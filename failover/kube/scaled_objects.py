@@ -52,12 +52,13 @@ def idles(item: Item) -> bool:
 
 
 def is_paused_by_us(item: Item) -> bool:
-    return PAUSED_BY_US in _annotations(item)
+    """A pause that somebody has changed or removed is no longer ours, although our mark stays."""
+    return PAUSE.items() <= _annotations(item).items()
 
 
 def is_paused_by_others(item: Item) -> bool:
     notes = _annotations(item)
-    return (PAUSED_REPLICAS in notes and PAUSED_BY_US not in notes) or notes.get(PAUSED) == "true"
+    return (PAUSED_REPLICAS in notes and not is_paused_by_us(item)) or notes.get(PAUSED) == "true"
 
 
 def needs_a_pause(item: Item) -> bool:

@@ -6,6 +6,9 @@ from pydantic import Field, model_validator
 
 from failover.policy.database_document import DatabaseSpec, DatabaseUseDocument
 from failover.policy.fields import (
+    API_VERSION_PATTERN,
+    KEY_PATTERN,
+    KIND_PATTERN,
     Document,
     Duration,
     Line,
@@ -75,18 +78,18 @@ class SpreadDocument(Document):
 class WorkloadDocument(Document):
     """One workload, or several alike."""
 
-    kind: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9]{0,62}$")] = Field(
+    kind: Annotated[str, Field(pattern=KIND_PATTERN)] = Field(
         "Deployment",
         description="`Deployment`, `StatefulSet`, `ReplicaSet`, Argo's `Rollout`, or with `apiVersion` any kind that has a "
         "`scale` subresource.",
     )
-    api_version: Annotated[str, Field(pattern=r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$")] | None = Field(
+    api_version: Annotated[str, Field(pattern=API_VERSION_PATTERN)] | None = Field(
         None, description="Of another kind, required: such as `apps.kruise.io/v1alpha1`."
     )
     plural: Name | None = Field(
         None, description="Of another kind: its resource. Default: guessed from `kind`."
     )
-    replicas_field: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9]*$")] = Field(
+    replicas_field: Annotated[str, Field(pattern=KEY_PATTERN)] = Field(
         "replicas", description="Of another kind: the key of its `spec` that its `scale` subresource sets."
     )
     namespace: Name = Field(description="Namespace of the object.")

@@ -201,6 +201,16 @@ Line = Annotated[str, AfterValidator(_line)]
 Words = Annotated[str, AfterValidator(_words)]
 AbsolutePath = Annotated[str, Field(pattern="^/"), AfterValidator(_line)]
 Name = Annotated[str, Field(pattern=NAME_PATTERN, max_length=63)]
+KIND_PATTERN = r"^[A-Za-z][A-Za-z0-9]{0,62}$"
+API_VERSION_PATTERN = r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$"
+KEY_PATTERN = r"^[A-Za-z][A-Za-z0-9]*$"
+PATTERN_WORDS = {
+    NAME_PATTERN: "name: lower-case letters, digits, - and . (at most 63)",
+    KIND_PATTERN: "kind: write it as its manifest does, such as CloneSet",
+    API_VERSION_PATTERN: "group and version, such as apps.kruise.io/v1alpha1",
+    KEY_PATTERN: "key of `spec`: write `size` for `.spec.size`. A field that lies deeper cannot be named",
+}
+"""By pattern: the end of the sentence "... is no"."""
 Duration = Annotated[
     float,
     BeforeValidator(parse_duration),

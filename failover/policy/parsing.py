@@ -11,7 +11,7 @@ from pydantic_core import ErrorDetails
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.documents import API_VERSION, KINDS
-from failover.policy.fields import NAME_PATTERN, SHOWN_MAX, closest, shown
+from failover.policy.fields import PATTERN_WORDS, SHOWN_MAX, closest, shown
 from failover.policy.marked import Marked, Path_
 
 PROBLEMS_MAX = 100
@@ -90,9 +90,8 @@ def _problem(marked: Marked, kind: str, item: ErrorDetails) -> Problem:
     if item["type"] == "missing":
         return marked.problem(path, "is missing")
     message, value = item["msg"].removeprefix("Value error, "), item.get("input")
-    if item["type"] == "string_pattern_mismatch" and item.get("ctx", {}).get("pattern") == NAME_PATTERN:
-        message = f"{shown(value)} is no name: lower-case letters, digits, - and . (at most 63)"
-        return marked.problem(path, message)
+    if item["type"] == "string_pattern_mismatch" and (words := PATTERN_WORDS.get(item["ctx"]["pattern"])):
+        return marked.problem(path, f"{shown(value)} is no {words}")
     if value is None and item["type"].endswith("_type"):
         return marked.problem(path, "has no value")
     if item["type"] == "model_type":

@@ -24,9 +24,11 @@ from failover.lab.simulation.controller_processes import ControllerProcess, Proc
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
+from failover.lab.twins.objects import address_of
 from failover.model.changes import ScaleChange
 from failover.model.ids import ClusterName, Epoch, IntentId
 from failover.model.inventory import Autoscaler
+from failover.model.objects import ObjectRef
 from failover.model.permit import Permit
 from failover.model.policy import ClusterAccess, WorkloadRef
 from failover.model.ports import Cluster
@@ -34,6 +36,8 @@ from failover.model.steps import ScaleField
 from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import policy
 
+INVOICES = ObjectRef(group="batch", kind="CronJob", namespace="shop", name="invoices")
+CRON_JOBS = "/apis/batch/v1/namespaces/shop/cronjobs"
 WEB = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")
 AS_EPOCH_ONE = "dryRun=All&fieldManager=failover-e1"
 GHOST = WorkloadRef(object_kind="Deployment", namespace="shop", name="ghost")
@@ -62,6 +66,21 @@ def change(state: Any, after: int, uid: str, **changes: object) -> ScaleChange:
     return replace(made, **changes)  # type: ignore[arg-type]
 
 
+def cron_job() -> dict[str, Any]:
+    pod = {"restartPolicy": "Never", "containers": [{"name": "main", "image": "tool:1"}]}
+    spec = {
+        "schedule": "0 0 29 2 *",
+        "concurrencyPolicy": "Forbid",
+        "jobTemplate": {"spec": {"template": {"spec": pod}}},
+    }
+    return {
+        "apiVersion": "batch/v1",
+        "kind": "CronJob",
+        "metadata": {"name": INVOICES.name, "namespace": "shop"},
+        "spec": spec,
+    }
+
+
 @dataclass
 class Place:
     """A cluster under test, seen with full rights and with the generated ones."""
@@ -77,6 +96,10 @@ class Place:
 
     async def add_autoscaler(self, lowest: int, highest: int) -> None:
         """The workload gets an autoscaler."""
+        raise NotImplementedError
+
+    async def add_cron_job(self) -> None:
+        """Somebody creates `INVOICES`."""
         raise NotImplementedError
 
     async def fill_quota(self) -> None:
@@ -123,6 +146,9 @@ class ServedPlace(Place):
             },
         }
         await self.cluster._transport.send("POST", autoscaler_path("shop"), body)
+
+    async def add_cron_job(self) -> None:
+        await self.cluster._transport.send("POST", CRON_JOBS, cron_job())
 
     async def mount_claim(self, mode: str) -> None:
         name = f"data-{mode.lower()}"
@@ -210,6 +236,9 @@ class TwinPlace(Place):
         self.world.workloads[WEB].autoscaler = Autoscaler(
             name="web", min_replicas=lowest, max_replicas=highest, resource_version="1"
         )
+
+    async def add_cron_job(self) -> None:
+        self.world.objects.write(address_of(CRON_JOBS), "POST", "", cron_job())
 
     async def fill_quota(self) -> None:
         self.world.limits.append(2)
@@ -315,6 +344,7 @@ async def the_real_one(plane: Any, folder: Path) -> AsyncIterator[Place]:
         await everything.close()
         await least.close()
         admin.request("DELETE", f"{autoscaler_path('shop')}/web")
+        admin.request("DELETE", f"{CRON_JOBS}/{INVOICES.name}")
         admin.request("DELETE", "/api/v1/namespaces/shop/resourcequotas/few")
         admin.delete("/api/v1/namespaces/shop/persistentvolumeclaims")
         admin.delete("/apis/apps/v1/namespaces/shop/deployments/web")

@@ -5,22 +5,35 @@ kube-apiserver.
 import asyncio
 import time
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 import yaml
 
 from failover.kube.cluster import MERGE
+from failover.kube.fence import NEWER_EPOCH
 from failover.kube.rbac import manifest
-from failover.model.changes import RaiseFence
+from failover.model.changes import CronJobChange, RaiseFence
 from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rejected
 from failover.model.ids import Epoch
 from failover.model.inventory import WaitCause, WaitingReplicas, WorkloadState
 from failover.model.resources import places_on
 from failover.model.steps import ScaleField
-from tests.kube.places import GHOST, WEB, Place, change, fence_read, permit, ready, the_real_one
+from tests.kube.places import (
+    GHOST,
+    INVOICES,
+    WEB,
+    Place,
+    change,
+    fence_read,
+    permit,
+    ready,
+    the_real_one,
+)
 from tests.servers.kubernetes.controlplane import ControlPlane
 from tests.support.policies import policy
+from tests.support.served_fleet import DEFINITIONS
 
 
 async def test_an_inventory_is_whole(place: Place) -> None:
@@ -286,6 +299,69 @@ async def test_the_fence_holds_for_an_autoscaler_too(place: Place) -> None:
     after = await set_minimum(place, top, 3)
     assert after.autoscaler is not None
     assert after.autoscaler.min_replicas == 3
+
+
+async def test_a_cron_job_is_suspended_and_resumed_with_a_last_time_behind_the_fence(place: Place) -> None:
+    cluster, last = place.cluster, datetime(2026, 1, 1, tzinfo=UTC)
+    assert not (await cluster.read_cron_job(INVOICES)).exists
+    await place.add_cron_job()
+    first = await cluster.read_cron_job(INVOICES, with_jobs=True)
+    assert (first.due, first.forbids_overlap, first.last_schedule, first.running) == (True, True, None, 0)
+    await cluster.raise_fence(permit(9), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(9)))
+    await fence_read(place)
+    stop = CronJobChange(
+        cluster="c", cluster_uid="", object=INVOICES, suspend=True, resource_version=first.resource_version
+    )
+    for stale in (stop, replace(stop, last_schedule=last)):
+        with pytest.raises(FencedOff):
+            await cluster.set_cron_job(permit(8), stale)
+    assert await cluster.read_cron_job(INVOICES) == first
+    stopped = await cluster.set_cron_job(permit(9), stop)
+    assert (stopped.suspended, stopped.by_others) == (True, False)
+    resume = replace(stop, suspend=False, last_schedule=last)
+    with pytest.raises(Conflict):
+        await cluster.set_cron_job(permit(9), resume)
+    resumed = await cluster.set_cron_job(
+        permit(9), replace(resume, resource_version=stopped.resource_version)
+    )
+    assert (resumed.due, resumed.last_schedule) == (True, last)
+    assert await cluster.read_cron_job(INVOICES) == resumed
+
+
+async def test_a_real_fence_holds_for_custom_kinds(contract_plane: ControlPlane, tmp_path: Path) -> None:
+    admin, definitions = contract_plane.admin, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+    async for place in the_real_one(contract_plane, tmp_path):
+        await place.least.raise_fence(permit(9), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(9)))
+        await fence_read(place)
+        for definition in DEFINITIONS:
+            admin.request("POST", definitions, definition)
+            spec = definition["spec"]
+            version, names = f"{spec['group']}/{spec['versions'][0]['name']}", spec["names"]
+            path = f"/apis/{version}/namespaces/shop/{names['plural']}"
+            item = {
+                "apiVersion": version,
+                "kind": names["kind"],
+                "metadata": {"name": "other"},
+                "spec": {"size": 1},
+            }
+            async with asyncio.timeout(30):
+                while True:
+                    if admin.request("POST", path, item)[0] == 201:
+                        break
+                    await asyncio.sleep(0.1)
+            for part in {"Rollout": ("", "/scale"), "ScaledObject": ("",), "Pool": ("/scale",)}[
+                names["kind"]
+            ]:
+                for manager, passes in (("failover-e8", False), ("failover-e9", True), ("kubectl", True)):
+                    where = f"{path}/other{part}?fieldManager={manager}"
+                    status, answer = admin.request(
+                        "PATCH", where, {"spec": {"replicas": 2}}, content_type=MERGE
+                    )
+                    assert (status == 200, NEWER_EPOCH in str(answer)) == (passes, not passes), (
+                        where,
+                        answer,
+                    )
+            admin.request("DELETE", f"{definitions}/{definition['metadata']['name']}")
 
 
 async def test_applying_the_manifest_again_does_not_lower_the_fence(

@@ -1,8 +1,10 @@
 """`failover init` tells infrastructure from applications."""
 
+from typing import Any
+
 import pytest
 
-from failover.kube.survey import infrastructure_of
+from failover.kube.survey import infrastructure_of, survey
 from tests.federation.newcomer import deployment
 
 
@@ -26,3 +28,19 @@ def test_by_names_and_images(name: str, image: str, why: str) -> None:
 
 def test_a_workload_that_an_operator_made_is_left_to_it() -> None:
     assert infrastructure_of(deployment("shop/db", metadata={"ownerReferences": [{"controller": True}]}))
+
+
+@pytest.mark.parametrize("has_argo", [True, False])
+async def test_a_rollout_is_found_in_place_of_the_deployment_that_holds_its_template(has_argo: bool) -> None:
+    spec = {"replicas": 6, "workloadRef": {"kind": "Deployment", "name": "pods"}}
+    rollouts = [{"metadata": {"namespace": "shop", "name": "web"}, "spec": spec}, deployment("shop/cart")]
+    lists = {"deployments": [deployment("shop/pods")], "rollouts": rollouts if has_argo else None}
+
+    class Owned:
+        async def items(self, path: str) -> Any:
+            return lists.get(path.rpartition("/")[2])
+
+    found = [(one.ref.object_kind, one.ref.name, one.infrastructure) for one in await survey(Owned())]  # type: ignore[arg-type]
+    assert found == (
+        [("Rollout", "web", ""), ("Rollout", "cart", "")] if has_argo else [("Deployment", "pods", "")]
+    )

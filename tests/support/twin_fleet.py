@@ -21,7 +21,7 @@ from failover.lab.virtual import VirtualClock
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
 from failover.model.observation import Observation, Outcome, VantageReport
 from failover.model.policy import Policy, Timing, WorkloadRef
-from failover.model.ports import Clock, DatabaseDriver, Store
+from failover.model.ports import Clock, Cluster, DatabaseDriver, Store
 from failover.model.telemetry import TelemetryEvent
 from failover.probes import ProbeRunner
 from tests.support.twin_prober import PathWorld, TwinProber
@@ -67,6 +67,8 @@ class TwinFleet:
         self.databases = {one.name: DatabaseWorld(one, clock) for one in policy.databases}
         self.drivers: dict[DatabaseName, DatabaseDriver] = {}
         """Real drivers, in place of the twins of these databases."""
+        self.adapters: dict[ClusterName, Cluster] = {}
+        """Real adapters, in place of the twins of these clusters."""
         self.log = Log()
         self.receivers = Receivers(clock)
         self._pace = virtual_pace(policy.fleet.timing) if isinstance(clock, VirtualClock) else Pace()
@@ -177,7 +179,9 @@ class TwinFleet:
             telemetry=self.log,
             sender=self.receivers,
             prober=TwinProber(own, self.paths, self.clock, self.random),
-            clusters={name: TwinCluster(world) for name, world in self.clusters.items()},
+            clusters={
+                name: self.adapters.get(name) or TwinCluster(world) for name, world in self.clusters.items()
+            },
             zones=dict(zones),
             databases={
                 name: self.drivers.get(name)

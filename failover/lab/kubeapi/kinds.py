@@ -21,6 +21,7 @@ class Kind:
     short: tuple[str, ...] = ()
     custom: bool = False
     served_from: float = 0.0
+    replicas_field: str = "replicas"
 
     @property
     def api_version(self) -> str:
@@ -104,13 +105,15 @@ def defined_kinds(definitions: Iterable[dict[str, Any]], served_from: float) -> 
         names, group = spec["names"], spec["group"]
         stored = next(one for one in spec["versions"] if one.get("storage"))
         scale = (stored.get("subresources") or {}).get("scale") or {}
+        field = scale.get("specReplicasPath", "").removeprefix(".spec.")
         found[group, names["plural"]] = Kind(
             group,
             stored["name"],
             names["plural"],
             names["kind"],
             namespaced=spec["scope"] == "Namespaced",
-            scale=scale.get("specReplicasPath") == ".spec.replicas",
+            scale=field.isalnum(),
+            replicas_field=field,
             short=tuple(names.get("shortNames", ())),
             custom=True,
             served_from=served_from,

@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import Any
 
+from failover.kube.argo_rollouts import holder_of
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import Object, ObjectStore, timestamp
 from failover.lab.kubeapi.pod_status import new_pod, quota_failure, running, starting, unschedulable
@@ -14,6 +15,7 @@ from failover.lab.kubeapi.server_side_apply import note_update
 
 DAEMONS = KINDS["apps", "daemonsets"]
 WORKLOADS = (*(kind for kind in KINDS.values() if kind.scale), DAEMONS)
+DEPLOYMENTS = KINDS["apps", "deployments"]
 PODS = KINDS["", "pods"]
 NODES = KINDS["", "nodes"]
 AUTOSCALERS = KINDS["autoscaling", "horizontalpodautoscalers"]
@@ -129,6 +131,9 @@ class Kubelets:
         if change.kind.scale or change.kind is DAEMONS:
             self._kinds[change.kind.plural] = change.kind
             self._dirty.add((change.kind.plural, metadata["namespace"], metadata["name"]))
+            if change.kind is DEPLOYMENTS and (rollouts := self._kinds.get("rollouts")):
+                for item in self.store.select(rollouts, metadata["namespace"]):  # it may hold their template
+                    self._dirty.add((rollouts.plural, metadata["namespace"], item["metadata"]["name"]))
             self._wake.set()
         elif change.kind is AUTOSCALERS and change.type != "DELETED":
             self._autoscale(change.object)
@@ -190,7 +195,7 @@ class Kubelets:
 
     def _wanted(self, kind: Kind, item: Object) -> int:
         """How many pods the workload should have: a DaemonSet has one on each node."""
-        return len(self._free) if kind is DAEMONS else int(item["spec"].get("replicas", 1))
+        return len(self._free) if kind is DAEMONS else int(item["spec"].get(kind.replicas_field, 1))
 
     def _schedule(self, pod: Object, cpu_m: int, bytes_: int, now: float, *, without: set[str]) -> None:
         """Bind a pod to the node with the most room, or say that there is none. `without`: nodes that it may not have."""
@@ -285,6 +290,8 @@ class Kubelets:
             status["terminatingReplicas"] = stopping
         if kind.kind == "Rollout":
             status |= rollout_status(item, counts)
+            if holder := self.store.peek(DEPLOYMENTS, namespace, (holder_of(item) or ("", ""))[1]):
+                status["workloadObservedGeneration"] = str(holder["metadata"]["generation"])
         if self.quota_full and len(pods) < self._wanted(kind, item):
             before = item.get("status", {}).get("conditions")
             status["conditions"] = before or [quota_failure(name, len(pods))]

@@ -193,7 +193,7 @@ class Rest:
             value = self.store.get(kind, namespace, name)
             if wants_table(request.headers.get("Accept", "")):
                 return web.json_response(table_of(kind, [value], {}))
-            return web.json_response(scale_of(value) if subresource == "scale" else value)
+            return web.json_response(scale_of(kind, value) if subresource == "scale" else value)
         if verb == "delete":
             return await self._delete(request, kind, namespace, name)
         return await self._write(request, kind, (namespace, name, subresource))
@@ -223,7 +223,7 @@ class Rest:
                 if before is None
                 else self.store.replace(kind, after)
             )
-        answer = scale_of(after) if subresource == "scale" else after
+        answer = scale_of(kind, after) if subresource == "scale" else after
         return web.json_response(answer, status=201 if before is None else 200)
 
     async def _delete(self, request: web.Request, kind: Kind, namespace: str, name: str) -> web.Response:

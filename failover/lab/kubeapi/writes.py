@@ -95,7 +95,7 @@ def _field_conflict(error: ApplyConflict) -> ApiError:
 
 def _updated(write: Write, before: Object) -> Object:
     """After an update or a patch of an object that exists."""
-    view = scale_of(before) if write.subresource == "scale" else copy.deepcopy(before)
+    view = scale_of(write.kind, before) if write.subresource == "scale" else copy.deepcopy(before)
     if write.method == "PUT":
         wanted = dict(write.body)
     elif "json-patch" in write.content:
@@ -114,16 +114,16 @@ def _updated(write: Write, before: Object) -> Object:
         why = f"UID in precondition: {uid}, UID in object meta: {before['metadata']['uid']}"
         message = f'Operation cannot be fulfilled on {qualified(write.kind)} "{write.name}": Precondition failed: {why}'
         raise ApiError(409, "Conflict", message)
-    after = _changed_part(before, wanted, write.subresource)
+    after = _changed_part(write.kind, before, wanted, write.subresource)
     if write.subresource == "status":
         return after
     return note_update(before, after, write.manager, write.subresource, keyed=not write.kind.custom)
 
 
-def _changed_part(before: Object, wanted: Object, subresource: str) -> Object:
+def _changed_part(kind: Kind, before: Object, wanted: Object, subresource: str) -> Object:
     if subresource == "scale":
         replicas = (wanted.get("spec") or {}).get("replicas", 0)
-        return {**before, "spec": {**(before.get("spec") or {}), "replicas": replicas}}
+        return {**before, "spec": {**(before.get("spec") or {}), kind.replicas_field: replicas}}
     if subresource == "status":
         return {**before, "status": wanted.get("status", {})}
     given = wanted.get("metadata") or {}
@@ -137,10 +137,10 @@ def _changed_part(before: Object, wanted: Object, subresource: str) -> Object:
     return {**after, "status": before["status"]} if "status" in before else after
 
 
-def scale_of(value: Object) -> Object:
+def scale_of(kind: Kind, value: Object) -> Object:
     """The Scale subresource of a workload. As in a real server, `spec.replicas` is left out at 0."""
     metadata = value["metadata"]
-    replicas = value.get("spec", {}).get("replicas", 1)
+    replicas = value.get("spec", {}).get(kind.replicas_field, 1)
     keep = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     return {
         "kind": "Scale",

@@ -10,11 +10,10 @@ from failover.model.policy import PlacementRule
 from failover.model.reasons import Problem
 from failover.model.workload_kinds import DEFAULT_KINDS
 from failover.policy.compile import Parsed
-from failover.policy.fields import shown
+from failover.policy.fields import closest, shown
 from failover.policy.fleet_index import FleetIndex, Placed
 from failover.policy.lint.amounts import check_amounts
 from failover.policy.lint.known_names import Known
-from failover.policy.parsing import did_you_mean
 from failover.policy.placing import clusters_of, excluded, placed_of
 
 WAYS = ("cluster", "domain", "labels")
@@ -47,9 +46,11 @@ def check_placement(
 def _kind(item: Parsed, path: Path, one: Any) -> Iterator[Problem]:
     usual = DEFAULT_KINDS.get(one.kind)
     if usual is None and one.api_version is None:
+        close = closest(one.kind, list(DEFAULT_KINDS))
         near = (
-            did_you_mean(one.kind, DEFAULT_KINDS)
-            or f": another kind than {', '.join(DEFAULT_KINDS)} needs `apiVersion`"
+            f"; did you mean {close!r}?"
+            if close
+            else f": another kind than {', '.join(DEFAULT_KINDS)} needs `apiVersion`"
         )
         yield item.marked.problem((*path, "kind"), f"{shown(one.kind)} is no workload by default{near}")
     elif usual is not None and (one.api_version or usual.group).partition("/")[0] == usual.group:

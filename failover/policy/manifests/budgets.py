@@ -56,8 +56,12 @@ def _is_divided(manifest: Manifest, workload: Workload, *, several: bool) -> boo
 
 
 def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
-    """Kubernetes rounds the pods up, so the percent are rounded down. A cluster whose override sets a limit keeps that."""
-    share = f"{min(PERCENT_MAX, max(0, total - least) * 100 // total)}%"
+    """Kubernetes rounds the pods up, so the percent are rounded down, but never to a 0 that would block every eviction.
+
+    A cluster whose override sets a limit keeps that.
+    """
+    spare = total - least
+    share = f"{min(PERCENT_MAX, max(1, spare * 100 // total)) if spare > 0 else 0}%"
 
     def rewritten(body: str) -> str:
         data = json.loads(body)
