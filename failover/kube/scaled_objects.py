@@ -67,6 +67,9 @@ def needs_a_pause(item: Item) -> bool:
 
 
 def paused(item: Item) -> dict[str, Any]:
+    """The body with our pause, unless its manifest names replicas to pause at."""
+    if PAUSED_REPLICAS in _annotations(item):
+        return dict(item)
     return {**item, "metadata": {**item["metadata"], "annotations": {**_annotations(item), **PAUSE}}}
 
 

@@ -1,13 +1,14 @@
 """Autoscalers and KEDA's ScaledObjects respect the placement, and budgets follow the replicas."""
 
+import json
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from failover.kube.scaled_objects import PAUSED_REPLICAS
+from failover.kube.apply.bodies import fitted
+from failover.kube.scaled_objects import PAUSED_REPLICAS, is_paused_by_us, paused
 from failover.lab.virtual import run_virtual
-from failover.model.journal import RunState
 from tests.policy.manifests.web import service, thing, workload
 from tests.support.served_fleet import WITH_STANDBY, ServedFleet, served
 
@@ -111,7 +112,8 @@ def test_a_leftover_autoscaler_makes_the_deploy_partial_until_it_is_pruned(
         async with served(tmp_path, workload("web") + scaler(4)) as web:
             await web.run()
             await web.write(workload("web", replicas=6, minReadySeconds=1))
-            assert "failover prune web" in await web.run(ends=RunState.PARTIAL)
+            assert "failover prune web" in await web.run()
+            assert "(deploy of web): partial" in "".join(web.fleet.log.lines)
             assert web.specs("deployments") == [4, 4, 4]
             await web.run("prune")
             await web.run()
@@ -135,3 +137,11 @@ def test_the_plan_shows_a_budget_s_share_and_a_failover_leaves_it(tmp_path: Path
             assert web.specs("poddisruptionbudgets", "minAvailable") == [None] * 3
 
     run_virtual(story())
+
+
+def test_a_pause_in_the_manifest_replaces_ours() -> None:
+    sent = json.loads(scaled_object().removeprefix("---"))
+    live = paused(sent)
+    assert is_paused_by_us(fitted(sent, live, 0))
+    sent["metadata"]["annotations"] = {PAUSED_REPLICAS: "1"}
+    assert fitted(sent, live, 0) == sent

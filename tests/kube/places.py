@@ -70,6 +70,7 @@ def cron_job() -> dict[str, Any]:
     pod = {"restartPolicy": "Never", "containers": [{"name": "main", "image": "tool:1"}]}
     spec = {
         "schedule": "0 0 29 2 *",
+        "suspend": False,
         "concurrencyPolicy": "Forbid",
         "jobTemplate": {"spec": {"template": {"spec": pod}}},
     }

@@ -124,7 +124,9 @@ class ServedCluster:
         self.store.define_kinds()
         self._app = web.Application()
         kubelets, access = Kubelets(store=self.store), Access({"all": ("admin", EVERYTHING)})
-        unstarted = ApiServer(self.store, access, kubelets, host="", port=0, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+        unstarted = ApiServer(
+            self.store, access, kubelets, host="", port=0, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        )
         Rest(self.store, access, unstarted.admit).routes(self._app)
         kubelets.start()
         self.tasks = [asyncio.ensure_future(one) for one in (kubelets.run(), self._run_keda())]
@@ -220,13 +222,13 @@ class ServedFleet:
     async def plan(self, kind: str = "deploy", **request: Any) -> dict[str, Any]:
         return await self._command("plan", kind, request)
 
-    async def run(self, kind: str = "deploy", ends: RunState = RunState.DONE, **request: Any) -> str:
+    async def run(self, kind: str = "deploy", **request: Any) -> str:
         """Starts a run, waits for its end and until the fleet has settled, and returns its last sentence."""
         answer = await self._command("start", kind, request)
         assert answer["run"], answer
         runs = self.controller.context.runs
         await self.fleet.until(lambda: runs[answer["run"]].state.final, seconds=200, step=0.5)
-        assert runs[answer["run"]].state is ends, "\n".join(self.fleet.log.lines[-15:])
+        assert runs[answer["run"]].state is RunState.DONE, "\n".join(self.fleet.log.lines[-15:])
         await self.fleet.clock.sleep(15)
         return runs[answer["run"]].sentence
 
@@ -236,10 +238,10 @@ class ServedFleet:
             {"actor": "ada@desk", "verb": verb, "kind": kind, **scope, **request}
         )
 
-    async def lose_north(self, ends: RunState = RunState.DONE) -> None:
+    async def lose_north(self) -> None:
         self.fleet.kill_cluster("north-1")
         await self.fleet.clock.sleep(30)
-        await self.run("evacuation", ends, domain="region/north")
+        await self.run("evacuation", domain="region/north")
 
     async def fail_back(self) -> None:
         self.fleet.revive_cluster("north-1")

@@ -12,7 +12,7 @@ from failover.execution.runs.older_plans import resting_in_older_plan
 from failover.execution.runs.reservations import changed_applications
 from failover.model.changes import ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RunId
-from failover.model.journal import Run, StepProgress, StepState
+from failover.model.journal import Run, StepState
 from failover.model.policy import WorkloadRef
 from failover.model.resting import OUTSIDE, FormerLimits, RestingRecord, RestingRecords, RestingReplicas
 from failover.model.steps import ScaleField, ScaleStep
@@ -62,16 +62,25 @@ def _events(run: Run) -> Iterator[Event]:
         return
     yield False, run.opened_at, run, None
     for step in run.plan.scales:
-        if touched(progress := run.steps[step.id]) or _landed_unnoticed(step, progress):
+        if touched(progress := run.steps[step.id]) or _landed_unnoticed(run, step):
             # A late read-back may find the minimum that a later run has set. The limits follow the order of sending.
             sent_at = progress.intended_at if step.field is ScaleField.AUTOSCALER_MIN else None
             yield progress.state is StepState.INTENDED, sent_at or progress.since, run, step
 
 
-def _landed_unnoticed(step: ScaleStep, progress: StepProgress) -> bool:
-    """Whether a step sent an autoscaler's minimum, and found it there later. A stale reading may have hidden that it had landed."""
-    sent = progress.intended_at is not None
-    return sent and step.field is ScaleField.AUTOSCALER_MIN and progress.state is StepState.DONE
+def _landed_unnoticed(run: Run, step: ScaleStep) -> bool:
+    """Whether a step sent a change that concerns an autoscaler, and found its number there later.
+
+    A stale reading may have hidden that a minimum had landed. KEDA may start or stop the replicas before our request does, once
+    the step has ended or begun its pause.
+    """
+    progress = run.steps[step.id]
+    if progress.intended_at is None or progress.state is not StepState.DONE:
+        return False
+    return step.field is ScaleField.AUTOSCALER_MIN or (
+        0 in (step.before, step.after)
+        and any(row.autoscaled and row.workload == step.workload for row in run.plan.resting or ())
+    )
 
 
 def _record(found: Records, run: Run) -> None:
@@ -114,7 +123,7 @@ def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
     progress = run.steps[step.id]
     sent = progress.intent.change if progress.intent is not None else None
     before = sent.before if isinstance(sent, ScaleChange) else step.before
-    landed = (progress.result is not None and progress.result.landed) or _landed_unnoticed(step, progress)
+    landed = (progress.result is not None and progress.result.landed) or _landed_unnoticed(run, step)
     # A change that was under way while another landed has read a number from before that one.
     overtaken = bool(known.changed_at and progress.intended_at and progress.intended_at < known.changed_at)
     known = replace(known, changed_at=progress.since, since=known.since or progress.since)
