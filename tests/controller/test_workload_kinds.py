@@ -144,3 +144,15 @@ def test_an_incident_creates_the_last_promoted_version(
             assert web.specs("rollouts", "template")[1] == template(image)
 
     run_virtual(story())
+
+
+def test_a_deploy_names_the_plural_that_was_guessed_wrongly(tmp_path: Path) -> None:
+    async def story() -> None:
+        more = f"workloads: [{{{POOL.replace('plural: poolsets, ', '')}}}]"
+        async with served(tmp_path, pool(), more=more) as web:
+            with pytest.raises(
+                AssertionError, match=r"among the pools of example\.com/v1: check its `plural`"
+            ):
+                await web.run()
+
+    run_virtual(story())

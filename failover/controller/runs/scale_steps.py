@@ -145,6 +145,10 @@ class ScaleSteps:
             value = value_of(step, state)
             if not state.exists or value is None:
                 sentence = f"{step.workload} does not exist in {step.cluster}"
+                if not state.exists and (api := step.workload.custom) is not None:
+                    sentence += (
+                        f" among the {api.plural} of {api.api_version}: check its `plural` and `apiVersion`"
+                    )
                 events.append(
                     StepFailed(step=step.id, refusal=Refusal(code="missing-object", sentence=sentence))
                 )

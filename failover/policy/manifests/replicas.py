@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
+from failover.model.text import some
 from failover.policy.manifests.objects import Read
 
 REPLICAS_MAX = 1_000_000
@@ -39,7 +40,21 @@ def replicas_of(read: Read, scaled: dict[WorkloadRef, ObjectRef]) -> tuple[int |
         sentence = f"is left out: {scaled[workload]} decides it"
         return None, [read.written.problem(path, sentence, key=True, warning=True)]
     if told is None:
-        return 1, []
+        return 1, list(_of_other_field(read, workload))
     if not isinstance(told, int) or isinstance(told, bool) or not 0 <= told <= REPLICAS_MAX:
         return None, [read.written.problem(path, f"must be a whole number from 0 to {REPLICAS_MAX:,}")]
     return told, []
+
+
+def _of_other_field(read: Read, workload: WorkloadRef) -> Iterator[Problem]:
+    """A named kind without its field may keep its replicas in another. A deploy would set those to 1."""
+    spec, field = read.written.get("spec"), workload.api.field
+    numbers = (
+        [str(key) for key, value in spec.items() if type(value) is int] if isinstance(spec, dict) else []
+    )
+    if workload.custom is not None and numbers:
+        sentence = (
+            f"{read.ref} has no spec.{field}. If its replicas are in {some(numbers)}, name that key as `replicasField` "
+            f"under workloads; otherwise write `{field}`"
+        )
+        yield read.written.problem(("spec",), sentence, key=True)

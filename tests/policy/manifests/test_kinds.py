@@ -68,6 +68,12 @@ def test_a_named_kind_whose_manifest_has_other_replicas_than_a_number_is_refused
     assert "spec.size" in problem
 
 
+def test_a_named_kind_whose_replicas_may_be_in_another_field_is_refused(tmp_path: Path) -> None:
+    pool = thing("Pool", "web", "example.com/v1", spec={"size": 6})
+    (problem,) = told(tmp_path, loaded(tmp_path, pool, more=named(POOL)))
+    assert "If its replicas are in size, name that key as `replicasField`" in problem
+
+
 def test_the_holder_of_a_template_cannot_be_a_workload(tmp_path: Path) -> None:
     assert "give it `replicas: 0`" in warned(tmp_path, loaded(tmp_path, ROLLOUT + SIX))
     result = loaded(tmp_path, ROLLOUT + SIX, more=named("kind: Deployment"))
