@@ -78,7 +78,9 @@ class ManifestFolder:
                 body=canonical_json(self._body(ref)),
                 replicas=self.replicas if ref == SERVER else None,
                 requests=REQUESTS,
-                traits=Traits(selected=ref == SERVER and ENTRANCE not in self.missing, due_once=ref == INVOICES),
+                traits=Traits(
+                    selected=ref == SERVER and ENTRANCE not in self.missing, due_once=ref == INVOICES
+                ),
             )
             for ref in PLURALS
             if ref not in self.missing
@@ -86,7 +88,9 @@ class ManifestFolder:
         return {SHOP: Manifests(application=SHOP, objects=objects, clusters=self.clusters)}
 
     def _body(self, ref: ObjectRef) -> dict[str, Any]:
-        metadata: dict[str, Any] = {"name": ref.name} | ({"namespace": ref.namespace} if ref.namespace else {})
+        metadata: dict[str, Any] = {"name": ref.name} | (
+            {"namespace": ref.namespace} if ref.namespace else {}
+        )
         metadata |= {"annotations": {DUE_ONCE: "true"}} if ref == INVOICES else {}
         return {"apiVersion": _api_version(ref), "kind": ref.kind, "metadata": metadata, **self.contents(ref)}
 

@@ -62,7 +62,9 @@ class DueOnce(Oracle):
 
     def _due_in_reach(self) -> list[ClusterName]:
         since = self.world.mono - RETURNED_S
-        return [name for name in self._members() if self._is_due(name) and self.silent_at.get(name, 0.0) < since]
+        return [
+            name for name in self._members() if self._is_due(name) and self.silent_at.get(name, 0.0) < since
+        ]
 
     def _find(self, name: ClusterName) -> bool:
         return self.world.clusters[name].objects.find(key_of(INVOICES)) is not None
