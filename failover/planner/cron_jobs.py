@@ -117,11 +117,17 @@ def _state(fleet: FleetView, cluster: ClusterName, ref: ObjectRef) -> CronJobSta
     return state
 
 
+def _holders(fleet: FleetView, release: Release, ref: ObjectRef) -> list[ClusterName]:
+    """Also the clusters that have left the placement, and still have it."""
+    left = (name for name, seen in fleet.inventories.items() if (one := seen.cron_job(ref)) and one.marked)
+    return [name for name in dict.fromkeys((*release.clusters, *left)) if name in fleet.entries]
+
+
 def _move(
     fleet: FleetView, release: Release, ref: ObjectRef, serving: Sequence[ClusterName], part: ApplicationSteps
 ) -> CronJobMove:
     """It stays where it is while that cluster serves. A failback brings it back to a cluster that the placement prefers."""
-    states = {name: _state(fleet, name, ref) for name in release.clusters if name in fleet.entries}
+    states = {name: _state(fleet, name, ref) for name in _holders(fleet, release, ref)}
     applied = {one.cluster for one in part.steps if isinstance(one, ObjectStep) and one.object == ref}
     due = [name for name, state in states.items() if state is not None and state.due]
     able = [
@@ -202,7 +208,8 @@ def _steps(
     """After a loss nothing waits for the old cluster: the resume itself looks whether that still answers."""
     assert move.home is not None
     name, ref, needs = part.plan.application, move.ref, list[StepId]()
-    start, clusters = _start(fleet, part, move.home) if move.resumes else (), fleet.releases[name].clusters
+    start = _start(fleet, part, move.home) if move.resumes else ()
+    clusters = _holders(fleet, fleet.releases[name], ref)
 
     def step(cluster: ClusterName, word: str, needs: Collection[StepId], reason: str) -> CronJobStep:
         applies = (one for one in part.steps if isinstance(one, ObjectStep) and one.object == ref)
@@ -213,7 +220,7 @@ def _steps(
             cluster=cluster,
             object=ref,
             suspend=word == "suspend",
-            others=tuple(one for one in clusters if one != cluster and one in fleet.entries),
+            others=tuple(one for one in clusters if one != cluster),
             despite=move.despite,
             needs=tuple(dict.fromkeys((*needs, *ids(one for one in applies if one.cluster == cluster)))),
             reason=reason,
@@ -280,16 +287,18 @@ def _sentence(fleet: FleetView, move: CronJobMove) -> str:
 
 
 def owed_suspensions(fleet: FleetView, application: Application) -> ApplicationSteps:
-    """Suspends the CronJobs that are due in a second cluster: in every mode where the application was moved away, else in `auto`."""
+    """Suspends the CronJobs that are due in a second cluster: in every mode, but only `auto` undoes a person's resume."""
     name, steps = suspension_part_name(application.name), list[Step]()
     release = fleet.releases[application.name]
     serving = _serving(fleet, application, release, empty_part(application).plan)
     for ref in once_refs(release):
-        states = {one: _state(fleet, one, ref) for one in release.clusters}
+        states = {one: _state(fleet, one, ref) for one in _holders(fleet, release, ref)}
         due = [one for one, state in states.items() if state and state.due and state.marked]
         home = next((one for one in serving if one in due), None)
         for cluster in (one for one in due if home not in (None, one) and fleet.fresh(one)):
-            if application.mode is Mode.AUTO or (cluster, application.name) in fleet.snapshot.away:
+            by_hand = any(state and state.due and state.by_others for state in states.values())
+            away = (cluster, application.name) in fleet.snapshot.away
+            if application.mode is Mode.AUTO or away or not by_hand:
                 assert home is not None
                 steps.append(
                     CronJobStep(

@@ -9,10 +9,11 @@ import pytest
 
 from failover.lab.virtual import run_virtual
 from failover.model.journal import Run, RunState
-from failover.model.policy import Mode
+from failover.model.policy import Mode, Writers
 from failover.policy.manifests.cron_jobs import due_once
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.manifests import SITE, SiteFleet, a_site, manifest, manifests
+from tests.support.manifests import site as placed_in
 from tests.support.policies import SLOW_PROBES
 
 KEY, LAST = ("batch", "cronjobs", "site", "invoices"), "2026-01-01T03:00:00Z"
@@ -133,5 +134,22 @@ def test_the_policy_changes_between_once_and_each() -> None:
             assert due(site) == list(site.clusters)
             await deploy(site)
             assert due(site) == ["north-1"]
+
+    run_virtual(story())
+
+
+def test_it_is_suspended_in_a_cluster_that_leaves_the_placement() -> None:
+    async def story() -> None:
+        async with deployed() as site:
+            assert site.fleet.controller is not None
+            everywhere, site.clusters = site.clusters, site.clusters[1:]
+            policy = site.fleet.controller.policy
+            smaller = (*policy.applications[:-1], placed_in(site.clusters, Mode.RECOMMEND, Writers.MANY))
+            await site.fleet.controller.in_force.use_policy(
+                replace(policy, applications=smaller, generation="2")
+            )
+            await deploy(site)
+            site.clusters = everywhere
+            assert due(site) == ["south-1"]
 
     run_virtual(story())

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from failover.kube.apply.custom_rules import custom_readiness
 from failover.kube.apply.ready_rules import readiness_of
 from failover.model.objects import ObjectRef, Readiness
 
@@ -191,3 +192,19 @@ def test_a_rollout_is_judged_by_its_phase(replicas: int, status: Item, progress:
     )
     assert (found.progress, words in found.detail) == (progress, True)
     assert found.runs_template == (replicas > 0 and progress in ("ready", "waiting"))
+
+
+@pytest.mark.parametrize(
+    ("group", "kind", "spec", "status", "progress"),
+    [
+        ("argoproj.io", "Rollout", {"replicas": 0}, {"observedGeneration": "1", "pauseConditions": [{"reason": "BlueGreenPause"}]}, Progress.WAITING),
+        ("external-secrets.io", "ClusterExternalSecret", {}, {"conditions": [{"type": "NotReady", "status": "True"}]}, Progress.FAILED),
+        ("cert-manager.io", "Issuer", {}, {"conditions": [{"type": "Ready", "status": "False"}]}, Progress.FAILED),
+    ],
+)  # fmt: skip
+def test_what_looks_idle_and_is_not_ready(
+    group: str, kind: str, spec: dict[str, Any], status: dict[str, Any], progress: Progress
+) -> None:
+    ref = ObjectRef(group=group, kind=kind, namespace="shop", name="web")
+    item = {"metadata": {"generation": 1}, "spec": spec, "status": status}
+    assert custom_readiness(ref, item).progress is progress

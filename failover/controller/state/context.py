@@ -10,6 +10,7 @@ from failover.controller.ports import Ports
 from failover.controller.state.autoscalers import deployed_limits
 from failover.controller.state.blocked_steps import BlockedSteps
 from failover.controller.state.change_rate import ChangeRate
+from failover.controller.state.cron_jobs import forget_outdated
 from failover.controller.state.databases import DatabaseWatch
 from failover.controller.state.demand import DemandTracker
 from failover.controller.state.journal_state import JournalState
@@ -105,7 +106,9 @@ class Context:
 
     def __post_init__(self) -> None:
         self.observed.on_inventory = self.note_demand
-        self.observed.once_cron_jobs = lambda cluster: self.releases.once_cron_jobs(cluster)
+        self.observed.once_cron_jobs = lambda name: self.releases.once_cron_jobs(
+            name, self.ledger.owned.get(name, ())
+        )
         self.databases = DatabaseWatch(
             self.ports, lambda: self.policy, lambda: self.journal.writers, self.report_defect
         )
@@ -184,6 +187,7 @@ class Context:
         missed = self._jumped_unseen()
         self.observed.zones_changed(self.ports.zones)  # the last leader may have written until now
         self.add_later_scales()
+        forget_outdated(self.observed.inventories, self.runs.values(), self.now())
         await self.append([("", entry) for entry in (leads, missed) if entry is not None])
 
     async def note_jump(self) -> None:

@@ -5,9 +5,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from failover.kube.connection.responses import Forbidden
+from failover.model.cron_jobs import CronJobStep
+from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory
+from failover.model.journal import Run
 from failover.model.objects import ObjectRef
 from failover.model.ports import Cluster
+from failover.model.time import Now
 
 
 async def with_cron_jobs(
@@ -19,3 +23,15 @@ async def with_cron_jobs(
         with suppress(Forbidden):
             states.append(await cluster.read_cron_job(ref))
     return replace(seen, cron_jobs=tuple(states)) if states else seen
+
+
+def forget_outdated(inventories: dict[ClusterName, ClusterInventory], runs: Iterable[Run], now: Now) -> None:
+    """A new leader may have read a CronJob before the last one changed it. It is unknown until it is read again."""
+    for run in runs:
+        for step in (one for one in run.plan.steps if isinstance(one, CronJobStep)):
+            seen, progress = inventories.get(step.cluster), run.steps[step.id]
+            if seen is None or not progress.attempts:
+                continue
+            if seen.taken_mono is None or now.wall_of(seen.taken_mono) < progress.since:
+                kept = tuple(one for one in seen.cron_jobs if one.ref != step.object)
+                inventories[step.cluster] = replace(seen, cron_jobs=kept)

@@ -205,15 +205,20 @@ class Releases:
         }
         return replace(release, clusters=clusters)
 
-    def once_cron_jobs(self, cluster: ClusterName) -> list[ObjectRef]:
-        """The CronJobs that are due in one cluster, by any version that this cluster has or may get."""
+    def once_cron_jobs(self, cluster: ClusterName, owned: Collection[ObjectRef]) -> list[ObjectRef]:
+        """The CronJobs that are due in one cluster, by any version that this cluster has or may get. `owned`: ours there."""
         releases = (
             *self.wanted.values(),
             *self.intended().values(),
             *(one.release for one in self.not_deleted().values()),
         )
-        lists = (release.clusters.get(cluster, ()) for release in releases)
-        return list(dict.fromkeys(item.ref for items in lists for item in items if item.traits.due_once))
+        once = (
+            item.ref
+            for release in releases
+            for item in release.clusters.get(cluster) or next(iter(release.clusters.values()), ())
+            if item.traits.due_once and (cluster in release.clusters or item.ref in owned)
+        )
+        return list(dict.fromkeys(once))
 
     def meant(self, deploying: Collection[ApplicationName] = ()) -> tuple[Release, ...]:
         """The release that describes each application: the intended one, the one that it is `deploying`, or else that of its manifests."""

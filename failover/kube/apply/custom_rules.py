@@ -75,6 +75,9 @@ def _rollout(item: Item) -> Readiness:
         return UNSEEN
     if referred and status.get("workloadObservedGeneration", referred) != referred:
         return UNSEEN
+    if not wanted and status.get("pauseConditions") and not status.get("abort"):
+        detail = f"it has no replicas, and is paused {_pause_of(item)}: promote or abort it here too, before a failover starts it"
+        return waiting(detail)
     if not wanted:
         return READY
     phase, message = status.get("phase"), one_line(status.get("message") or "", DETAIL_MAX)
@@ -148,6 +151,14 @@ def _fails_if_unready(item: Item) -> Readiness:
     return _reported(item)
 
 
+def _cluster_external_secret(item: Item) -> Readiness:
+    """Older releases write one of three conditions."""
+    conditions = conditions_of(item)
+    for name in (one for one in ("NotReady", "PartiallyReady") if holds(conditions.get(one))):
+        return replace(failed(words_of(conditions[name])), needs_patience=True)
+    return _fails_if_unready(item)
+
+
 def _external_secret(item: Item) -> Readiness:
     """`syncedResourceVersion` is `GENERATION-HASH`. A Secret that is never refreshed keeps its first one."""
     found, spec = _fails_if_unready(item), spec_of(item)
@@ -170,10 +181,10 @@ _RULES: dict[tuple[str, str], Callable[[Item], Readiness]] = {
     ("argoproj.io", "Rollout"): _rollout,
     ("cert-manager.io", "Certificate"): _certificate,
     ("cert-manager.io", "CertificateRequest"): _certificate_request,
-    ("cert-manager.io", "Issuer"): _reported,
-    ("cert-manager.io", "ClusterIssuer"): _reported,
+    ("cert-manager.io", "Issuer"): _fails_if_unready,
+    ("cert-manager.io", "ClusterIssuer"): _fails_if_unready,
     ("external-secrets.io", "ExternalSecret"): _external_secret,
-    ("external-secrets.io", "ClusterExternalSecret"): _fails_if_unready,
+    ("external-secrets.io", "ClusterExternalSecret"): _cluster_external_secret,
     ("external-secrets.io", "PushSecret"): _fails_if_unready,
     ("external-secrets.io", "SecretStore"): _fails_if_unready,
     ("external-secrets.io", "ClusterSecretStore"): _fails_if_unready,

@@ -142,7 +142,8 @@ def _of_condition(condition: Item) -> Readiness:
     reason, words = condition.get("reason"), words_of(condition)
     if reason == "AddressNotAssigned":
         return replace(waiting(words), tentative=True)
-    if reason in _UNDER_WAY or not (holds(condition) or denies(condition)):
+    programs = condition.get("type") == "Programmed" and reason not in ("Invalid", "AddressNotUsable")
+    if programs or reason in _UNDER_WAY or not (holds(condition) or denies(condition)):
         return pending(words)
     return replace(failed(words), needs_patience=reason in _LATE)
 

@@ -129,6 +129,13 @@ class SimClusterPort(TwinCluster):
         finally:
             await self._process.wait_while_frozen()
 
+    async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
+        state = await super().read_cron_job(ref, with_jobs=with_jobs)
+        self._sim.note(
+            trace.TargetRead(at=self._sim.mono, holder=self._process.holder, target=self.name, objects=True)
+        )
+        return state
+
     async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
         await self._process.wait_while_frozen()
         try:
