@@ -6,7 +6,7 @@ import pytest
 
 from failover.kube.apply.custom_rules import custom_readiness
 from failover.kube.apply.ready_rules import readiness_of
-from failover.model.objects import ObjectRef, Readiness
+from failover.model.objects import ObjectRef, Progress, Readiness
 
 Item = dict[str, Any]
 GATEWAY = "gateway.networking.k8s.io"
