@@ -119,6 +119,10 @@ class Controller:
         return self.in_force.probes.definitions
 
     @property
+    def by_name(self) -> tuple[ProbeDefinition, ...]:
+        return self.in_force.probes.by_name
+
+    @property
     def acting(self) -> bool:
         return self.context.leadership.acting(self.ports.clock.now())
 

@@ -38,6 +38,7 @@ from failover.controller.schedule.jobs import live_problems
 from failover.controller.standby import Standby
 from failover.controller.state.context import Context
 from failover.controller.state.leadership import Leadership
+from failover.controller.state.name_intake import NameIntake
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.status.condition_watch import ConditionWatch
@@ -45,7 +46,7 @@ from failover.controller.watches.blind_causes import Cause
 from failover.health import initial_state
 from failover.model import api
 from failover.model.ids import ZoneName
-from failover.model.observation import Observation
+from failover.model.observation import Observation, Signal
 from failover.model.policy import Policy
 from failover.model.records import ServerAnswer
 from failover.model.verdict import Judgement, WarmUp
@@ -84,7 +85,8 @@ class Host:
 
 def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     """A complete controller with `policy` in force. Nothing runs yet."""
-    context, inbox, pace, alone = _new_context(ports, policy), Inbox(), host.pace, host.alone
+    context, pace, alone = _new_context(ports, policy), host.pace, host.alone
+    inbox = Inbox(NameIntake(context).take)
     fitness = Fitness(context, host.listener_causes)
     peers = Peers(context, inbox, fitness, every_s=pace.notes_every_s, on_vote=host.on_observation)
     reader, runner = JournalReader(context), Runner(context, lambda: in_force.probes.definitions)
@@ -95,7 +97,8 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     def observed(observation: Observation, ended_mono: float) -> None:
         peers.keep_vote(observation, ended_mono)
         inbox.put(observation, context.now())
-        host.on_observation(observation)
+        if observation.signal is not Signal.BY_NAME:
+            host.on_observation(observation)
 
     def status() -> Status:
         return controller.status()

@@ -126,8 +126,8 @@ class Peers:
         now, fleet = context.now(), context.policy.fleet
         if report is not None and votes:
             found = tuple(one.older_by(now.mono - ended) for ended, one in self._votes)
-            report = replace(
-                report, boot_id=context.ports.identity.holder, sequence=self._turn, observations=found
+            report = replace(report, boot_id=context.ports.identity.holder, sequence=self._turn).carrying(
+                found
             )
         heard = [
             self._inbox.seen.get(one.name, float("-inf")) for one in fleet.vantages if not one.controller
@@ -160,6 +160,7 @@ class Peers:
             self.own_report and self.own_report.vantage
         }
         if report is not None and report.vantage in others:
+            # Requests by name keep their age: a time of recovery may be too long, and never too short.
             aged = tuple(one.older_by(now.mono - earliest) for one in report.observations)
             self._inbox.receive(replace(report, observations=aged), now)
             for one in aged:

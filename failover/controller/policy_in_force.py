@@ -79,7 +79,7 @@ class PolicyInForce:
 
     def _observe_anew(self) -> None:
         if self._observing:
-            self._vantage.follow(self._context.policy, self.probes.definitions)
+            self._vantage.follow(self._context.policy, self.probes.definitions + self.probes.by_name)
             self._context.observed.start(self._context.policy)
 
     def _targets_changed(self) -> None:
@@ -90,7 +90,7 @@ class PolicyInForce:
         """A zone was read: probe the load balancers to which its members lead now."""
         policy, zones = self._context.policy, self._context.observed.zones.values()
         if self.probes.follow_members(policy, zones) and self._observing:
-            self._vantage.follow(policy, self.probes.definitions)
+            self._vantage.follow(policy, self.probes.definitions + self.probes.by_name)
 
     # -- the source ----------------------------------------------------------------------------------------------------
 

@@ -1,20 +1,26 @@
 """Probes and their results: definitions, outcome classes, observations, and the reports of vantages."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 
-from failover.model.codec import digest
-from failover.model.ids import Subject, VantageName
+from failover.model.codec import digest, later
+from failover.model.ids import ClusterName, Subject, VantageName
+from failover.model.zones import NameServer
 
 
 class Signal(StrEnum):
-    """The measured aspect of a cluster. D and C decide verdicts; W and H add information."""
+    """The measured aspect of a cluster. D and C decide verdicts; W and H add information.
+
+    N is a request for an application by its name. It belongs to no cluster, and health never sees it.
+    """
 
     DATA_PLANE = "D"
     CONTROL_PLANE = "C"
     WORKLOADS = "W"
     HEARTBEAT = "H"
+    BY_NAME = "N"
 
 
 class ProbeKind(StrEnum):
@@ -55,6 +61,23 @@ class Outcome(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Place:
+    """The addresses and host names at which clients reach a cluster."""
+
+    cluster: ClusterName
+    targets: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ByName:
+    """Makes a probe a request by name. `name`: as the policy has it. `resolvers`: none means the system's."""
+
+    name: str
+    resolvers: tuple[NameServer, ...] = ()
+    places: tuple[Place, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ProbeDefinition:
     """One probe as any vantage can run it; free of secrets.
 
@@ -78,6 +101,7 @@ class ProbeDefinition:
     ca_pem: str = ""
     interval_s: float
     timeout_s: float
+    by_name: ByName | None = later(None)
 
     @property
     def definition_hash(self) -> str:
@@ -86,8 +110,9 @@ class ProbeDefinition:
 
     @property
     def key(self) -> tuple[str, str, str]:
-        """Identifies the series of observations: cluster, application, signal."""
-        return (*self.subject.key, self.signal.value)
+        """Identifies the series of observations: cluster, application, signal. A DNS name stands in place of the cluster."""
+        cluster, application = self.subject.key
+        return (self.by_name.name if self.by_name else cluster, application, self.signal.value)
 
     def by_address(self) -> "tuple[ProbeDefinition, ...]":
         """One definition for each address of the endpoint."""
@@ -119,6 +144,8 @@ class ProbeResult:
     latency_ms: float = 0.0
     detail: str = ""
     partly: bool = False
+    leads_to: tuple[ClusterName, ...] = later(())
+    """Of a request by name: the clusters of all addresses that the resolver gave."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -142,6 +169,9 @@ class Observation:
     definition: str = ""
     detail: str = ""
     partly: bool = False
+    name: str = later("")
+    leads_to: tuple[ClusterName, ...] = later(())
+    """Both belong to a request by name."""
 
     @property
     def id(self) -> str:
@@ -180,3 +210,13 @@ class VantageReport:
     journal_head: int = 0
     journal_mark: str = ""
     observations: tuple[Observation, ...] = field(default=())
+    by_name: tuple[Observation, ...] = later(())
+    """Requests by name. An earlier release skips this field, and would refuse their signal among `observations`."""
+
+    def carrying(self, observations: Sequence[Observation]) -> "VantageReport":
+        """The report with each of these in its field."""
+        return replace(
+            self,
+            observations=tuple(one for one in observations if one.signal is not Signal.BY_NAME),
+            by_name=tuple(one for one in observations if one.signal is Signal.BY_NAME),
+        )

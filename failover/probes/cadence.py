@@ -23,6 +23,8 @@ from failover.probes.lag import LagMeter
 from failover.supervision import Report, start_task, to_the_log
 
 STUCK_MARGIN_S = 1.0
+ROUNDS_BY_NAME = 3
+"""Two rounds of lookups and the request have a timeout each."""
 
 Sink = Callable[[Observation, float], None]
 """Receives an observation (with ages 0) and the monotonic second at which its probe ended."""
@@ -103,8 +105,9 @@ class ProbeRunner:
 
     async def _probe_bounded(self, definition: ProbeDefinition) -> ProbeResult:
         """Supervises a probe: if the prober breaks or misses its time limit, that is our fault, and the series goes on."""
+        rounds = ROUNDS_BY_NAME if definition.by_name else 1
         try:
-            async with asyncio.timeout(definition.timeout_s + STUCK_MARGIN_S):
+            async with asyncio.timeout(rounds * definition.timeout_s + STUCK_MARGIN_S):
                 return await self._prober.probe(definition)
         except TimeoutError:
             return ProbeResult(outcome=Outcome.LOCAL, detail="the prober exceeded its own time limit")
@@ -133,6 +136,8 @@ class ProbeRunner:
                 definition=digest,
                 detail=detail,
                 partly=result.partly,
+                name=definition.by_name.name if definition.by_name else "",
+                leads_to=result.leads_to,
             ),
             ended,
         )

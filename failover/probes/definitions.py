@@ -4,10 +4,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Protocol
 
+from failover.model.addresses import is_address
+from failover.model.dns_names import canonical_value
 from failover.model.endpoints import is_reachable
 from failover.model.ids import ApplicationName, ClusterName, Subject
-from failover.model.observation import ProbeDefinition, ProbeKind, Signal
+from failover.model.observation import ByName, Place, ProbeDefinition, ProbeKind, Signal
 from failover.model.policy import Application, ClusterEntry, DataProbe, Policy
+from failover.model.records import RecordType
 
 READYZ_PATH = "/readyz"
 
@@ -55,6 +58,61 @@ def build_definitions(
                 if own is not None:
                     found.append(own)
     return tuple(found)
+
+
+def build_requests(
+    policy: Policy, read_ca: Callable[[str], str], members: Mapping[tuple[str, str], tuple[str, ...]]
+) -> tuple[ProbeDefinition, ...]:
+    """One request by name for each application and DNS name; none unless the policy measures clients.
+
+    `members`: by steered name and cluster, the targets of that member.
+    """
+    return tuple(
+        _request(policy, application, name, read_ca, members)
+        for application in (policy.applications if policy.measures_clients else ())
+        for name in dict.fromkeys(one.name for one in application.dns)
+    )
+
+
+def _request(
+    policy: Policy,
+    application: Application,
+    name: str,
+    read_ca: Callable[[str], str],
+    members: Mapping[tuple[str, str], tuple[str, ...]],
+) -> ProbeDefinition:
+    """Clients send every cluster the same request. Without a probe of the application, that of the name's first cluster serves."""
+    fleet, records = policy.fleet, [one for one in application.dns if one.name == name]
+    entries = [fleet.cluster(one) for one in application.clusters if one in fleet.region_of]
+    named = (fleet.cluster(one).data_probe for one in records[0].clusters if one in fleet.region_of)
+    probe, host = application.data_probe or next(named, DataProbe()), name.rstrip(".").replace("*", "probe")
+    resolvers = dict.fromkeys(server for one in records for server in policy.zone(one.zone).resolvers)
+    places = tuple(_place(entry, members.get((name, entry.name), ())) for entry in entries)
+    return ProbeDefinition(
+        subject=Subject(cluster=ClusterName(""), application=application.name),
+        signal=Signal.BY_NAME,
+        probe=probe.probe,
+        address=host,
+        port=probe.port,
+        server_name=host,
+        host=host,
+        path=probe.path,
+        statuses=probe.statuses,
+        body_contains=probe.body_contains,
+        ca_pem=read_ca(probe.ca_file),
+        interval_s=fleet.timing.interval_s,
+        timeout_s=fleet.timing.timeout_s,
+        by_name=ByName(name=name, resolvers=tuple(resolvers), places=places),
+    )
+
+
+def _place(entry: ClusterEntry, member: tuple[str, ...]) -> Place:
+    targets = (
+        canonical_value(RecordType.A, one) if is_address(one) else one.lower().rstrip(".")
+        for one in (*entry.ipv4, *entry.ipv6, entry.hostname, *member)
+        if one
+    )
+    return Place(cluster=entry.name, targets=tuple(dict.fromkeys(targets)))
 
 
 def _data_probe(

@@ -16,8 +16,10 @@ from failover.model.addresses import is_address
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
 from failover.probes.addresses import refusal_of
+from failover.probes.by_name import Aim, NameClient, by_name_of
 from failover.probes.classify import DETAIL_MAX, outcome_of_error, outcome_of_readyz, outcome_of_status
 from failover.probes.names import Names
+from failover.probes.resolver import resolve
 from failover.probes.tls import context_for
 
 BODY_MAX = 64 * 1024
@@ -36,6 +38,7 @@ class ProberSet:
         self, *, allow_cidrs: tuple[str, ...] = (), source: str = "", names: Names | None = None
     ) -> None:
         self._names = names or Names()
+        self._client = NameClient()
         self._allow_cidrs = allow_cidrs
         self._local_addr = (source, 0) if source else None
         self._session: aiohttp.ClientSession | None = None
@@ -54,9 +57,23 @@ class ProberSet:
         """One probe within its timeout, of all addresses at the same time. Never raises for anything that the target
         does.
         """
+        if definition.by_name is not None:
+            return await self._ask_by_name(definition)
         if definition.probe is not ProbeKind.READYZ and not is_address(definition.address):
             return await self._probe_name(definition)
         return await self._probe_addresses(definition)
+
+    async def _ask_by_name(self, definition: ProbeDefinition) -> ProbeResult:
+        resolvers = by_name_of(definition).resolvers
+
+        async def look_up(host: str) -> None:
+            found = await resolve(host, resolvers, definition.timeout_s)
+            self._client.learn(definition, host, found, time.monotonic())
+
+        for hosts in self._client.lookups(definition, time.monotonic()):
+            await asyncio.gather(*map(look_up, hosts))
+        aim = self._client.aim(definition)
+        return aim.completed(await self._probe_address(aim.request)) if isinstance(aim, Aim) else aim
 
     async def _probe_name(self, definition: ProbeDefinition) -> ProbeResult:
         """A name that does not resolve tells nothing about the cluster (I5)."""

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from failover.model.codec import later
 from failover.model.observation import ProbeDefinition, Reference
 
 REPORT_BYTES_MAX = 1024 * 1024
@@ -36,6 +37,8 @@ class ProbeList:
     allow_cidrs: tuple[str, ...]
     definitions: tuple[ProbeDefinition, ...]
     references: tuple[Reference, ...]
+    by_name: tuple[ProbeDefinition, ...] = later(())
+    """Requests by name. A vantage of an earlier release skips this field, and goes on voting."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

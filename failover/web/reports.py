@@ -32,7 +32,7 @@ def report_from(data: Any) -> VantageReport:
     _check_number(report.boot_id, report.sequence)
     if not 0 <= report.journal_head <= NUMBER_MAX:
         raise DecodeError("journal_head is out of range")
-    if len(report.observations) > OBSERVATIONS_PER_REPORT_MAX:
+    if len(report.observations) + len(report.by_name) > OBSERVATIONS_PER_REPORT_MAX:
         raise DecodeError(f"holds more than {OBSERVATIONS_PER_REPORT_MAX} observations")
     return replace(
         report,
@@ -40,6 +40,7 @@ def report_from(data: Any) -> VantageReport:
         suspect=one_line(report.suspect, DETAIL_MAX),
         journal_mark=one_line(report.journal_mark, DETAIL_MAX),
         observations=tuple(_observation(item) for item in report.observations),
+        by_name=tuple(_observation(item) for item in report.by_name),
     )
 
 

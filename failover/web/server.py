@@ -55,6 +55,8 @@ class ControllerLike(Protocol):
     @property
     def definitions(self) -> tuple[ProbeDefinition, ...]: ...
     @property
+    def by_name(self) -> tuple[ProbeDefinition, ...]: ...
+    @property
     def acting(self) -> bool: ...
     @property
     def journal_head(self) -> int: ...
@@ -141,6 +143,7 @@ async def _probes(request: web.Request) -> web.Response:
             allow_cidrs=fleet.probe_allow_cidrs,
             definitions=controller.definitions,
             references=entry.references,
+            by_name=controller.by_name,
         )
         return json.dumps(to_plain(listed))
 

@@ -156,7 +156,7 @@ class Vantage:
         elif _checks(previous) != _checks(best):
             self._restart_check(best)
         if self._runner is not None:
-            self._runner.update(best.definitions, best.generation)
+            self._runner.update(best.definitions + best.by_name, best.generation)
 
     async def _restart_runner(self, best: ProbeList) -> None:
         if self._runner is not None:
@@ -232,7 +232,10 @@ class Vantage:
         now = self._clock.now().mono
         while link.backlog and now - link.backlog[0][0] > BACKLOG_AGE_MAX_S:
             link.backlog.popleft()
-        return [link.backlog.popleft() for _ in range(min(len(link.backlog), OBSERVATIONS_PER_REPORT_MAX))]
+        batch, room = [], OBSERVATIONS_PER_REPORT_MAX
+        while link.backlog and (room := room - _room_for(link.backlog[0][1])) >= 0:
+            batch.append(link.backlog.popleft())
+        return batch
 
     async def _post(
         self, session: aiohttp.ClientSession, link: Link, batch: list[tuple[float, Observation]]
@@ -247,8 +250,7 @@ class Vantage:
             suspect=self._check.suspect if self._check else "",
             journal_head=self._journal_head,
             journal_mark=self._journal_mark,
-            observations=tuple(aged(observation, ended, now) for ended, observation in batch),
-        )
+        ).carrying([aged(observation, ended, now) for ended, observation in batch])
         body = canonical_json(report).encode()
         async with self._ask(session, "POST", link.url + REPORT_PATH, body) as response:
             if response.status != 200:
@@ -300,6 +302,11 @@ def _paths(listed: ProbeList) -> tuple[object, ...]:
 def _checks(listed: ProbeList) -> tuple[object, ...]:
     """The part of a list whose change needs a new self-check."""
     return (listed.references, listed.interval_s, listed.timeout_s)
+
+
+def _room_for(observation: Observation) -> int:
+    """In observations of a report. A request by name is longer, by its name and its clusters."""
+    return min(2 + len(observation.leads_to) // 16, OBSERVATIONS_PER_REPORT_MAX) if observation.name else 1
 
 
 def _put_back(link: Link, batch: list[tuple[float, Observation]]) -> None:

@@ -14,6 +14,7 @@ from failover.controller.ports import ApiServer, Identity, Ports
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
 from failover.lab.twins.database import DatabaseWorld, TwinDriver
 from failover.lab.twins.receivers import Receivers
+from failover.lab.twins.resolver import TwinResolver
 from failover.lab.twins.source import TwinSource
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.lab.twins.zone import TwinZone, ZoneWorld
@@ -92,6 +93,10 @@ class TwinFleet:
         self.paths.revive(name)
         self.clusters[ClusterName(name)].faults.down = False
 
+    def break_for_clients(self, application: str, cluster: str) -> None:
+        """Requests by name that arrive there fail, and every probe stays fine. `paths.clients.clear()` ends it."""
+        self.paths.clients[application, cluster] = Outcome.SERVER_ERROR
+
     def addresses(self, zone: str, name: str, record_type: str = "A") -> tuple[str, ...]:
         """What the primary serves now."""
         found = self.zones[ZoneName(zone)].current.record_sets.get((name, record_type))
@@ -117,14 +122,20 @@ class TwinFleet:
         """The vantages pull the controller's list of probes."""
         assert self.controller is not None
         for runner in self._vantages:
-            runner.update(self.controller.definitions, self.controller.policy.generation)
+            runner.update(
+                self.controller.definitions + self.controller.by_name, self.controller.policy.generation
+            )
+
+    def _prober(self, vantage: str) -> TwinProber:
+        resolver = TwinResolver(self.zones.values(), self.policy.fleet.clusters, self.random)
+        return TwinProber(vantage, self.paths, self.clock, self.random, resolver=resolver)
 
     def _vantage(self, name: str) -> ProbeRunner:
         region = next(entry.region for entry in self.policy.fleet.vantages if entry.name == name)
         runner = ProbeRunner(
             vantage=name,  # type: ignore[arg-type]
             boot_id=f"boot-{name}",
-            prober=TwinProber(name, self.paths, self.clock, self.random),
+            prober=self._prober(name),
             clock=self.clock,
             source_of_random=self.random,
             sink=lambda observation, ended: self._report(observation, region),
@@ -132,7 +143,7 @@ class TwinFleet:
             meter=self._pace.meters_its_loop,
         )
         assert self.controller is not None
-        runner.update(self.controller.definitions, self.policy.generation)
+        runner.update(self.controller.definitions + self.controller.by_name, self.policy.generation)
         return runner
 
     def _report(self, observation: Observation, region: str) -> None:
@@ -145,8 +156,7 @@ class TwinFleet:
             boot_id=observation.boot_id,
             sequence=observation.sequence,
             generation=observation.generation,
-            observations=(observation,),
-        )
+        ).carrying([observation])
         for controller in self._receivers_of_reports():
             asyncio.get_running_loop().call_later(0.05, controller.receive, report)
 
@@ -178,7 +188,7 @@ class TwinFleet:
             store=store or TwinStore(self.disk, self.clock),
             telemetry=self.log,
             sender=self.receivers,
-            prober=TwinProber(own, self.paths, self.clock, self.random),
+            prober=self._prober(own),
             clusters={
                 name: self.adapters.get(name) or TwinCluster(world) for name, world in self.clusters.items()
             },

@@ -4,8 +4,10 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from failover.lab.twins.resolver import TwinResolver
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult, Signal
 from failover.model.ports import Clock
+from failover.probes.by_name import Aim
 
 
 @dataclass(slots=True)
@@ -16,6 +18,8 @@ class PathWorld:
     * `dark`: broken paths, as (vantage, cluster).
     * `errors`: by cluster, the share of data-plane probes that get a server error (a gray failure).
     * `applications`: by application and cluster, an outcome other than ok.
+    * `clients`: the same, but only requests by name get it. All probes of the cluster stay fine.
+    * `no_resolver`: vantages whose resolver is silent.
     """
 
     data: dict[str, Outcome] = field(default_factory=dict)
@@ -23,6 +27,8 @@ class PathWorld:
     dark: set[tuple[str, str]] = field(default_factory=set)
     errors: dict[str, float] = field(default_factory=dict)
     applications: dict[tuple[str, str], Outcome] = field(default_factory=dict)
+    clients: dict[tuple[str, str], Outcome] = field(default_factory=dict)
+    no_resolver: set[str] = field(default_factory=set)
 
     def kill(self, *clusters: str, outcome: Outcome = Outcome.REFUSED) -> None:
         """Make both planes of these clusters fail."""
@@ -45,7 +51,9 @@ class TwinProber:
         clock: Clock,
         source_of_random: random.Random,
         latency_s: float = 0.02,
+        resolver: TwinResolver | None = None,
     ) -> None:
+        self._resolver = resolver
         self._vantage = vantage
         self._world = world
         self._clock = clock
@@ -57,6 +65,14 @@ class TwinProber:
         """Return the outcome after the time that it takes: the whole timeout, or the path's latency."""
         if self.on_probe is not None:
             self.on_probe(definition)
+        if definition.by_name is None:
+            return await self._send(definition)
+        if self._resolver is None or self._vantage in self._world.no_resolver:
+            return ProbeResult(outcome=Outcome.LOCAL, detail="the resolver gives no answer")
+        aim = self._resolver.aim(definition, self._clock.now().mono)
+        return aim.completed(await self._send(aim.request)) if isinstance(aim, Aim) else aim
+
+    async def _send(self, definition: ProbeDefinition) -> ProbeResult:
         outcome = self._outcome(definition)
         silent = outcome is Outcome.TIMEOUT
         await self._clock.sleep(
@@ -72,6 +88,8 @@ class TwinProber:
             return Outcome.TIMEOUT
         if definition.signal is Signal.CONTROL_PLANE:
             return world.control.get(subject.cluster, Outcome.OK)
+        if definition.signal is Signal.BY_NAME and subject.key[::-1] in world.clients:
+            return world.clients[subject.key[::-1]]
         if subject.application is not None and (subject.application, subject.cluster) in world.applications:
             return world.applications[subject.application, subject.cluster]
         if self._random.random() < world.errors.get(subject.cluster, 0.0):

@@ -70,6 +70,7 @@ class SmallController:
 
     policy: Policy = field(default_factory=policy_with_tokens)
     definitions: tuple[ProbeDefinition, ...] = ()
+    by_name: tuple[ProbeDefinition, ...] = ()
     acting: bool = True
     journal_head: int = 7
     journal_mark: str = "a mark"

@@ -5,12 +5,12 @@ can push out what another has seen.
 """
 
 from collections import OrderedDict, defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain
 
 from failover.controller.watches.blind_causes import Cause
 from failover.model.ids import ClusterName, VantageName
-from failover.model.observation import Observation, Received, VantageReport
+from failover.model.observation import Observation, Received, Signal, VantageReport
 from failover.model.time import Now
 
 INBOX_MAX = 20_000
@@ -50,9 +50,16 @@ class Numbered:
 
 
 class Inbox:
-    """Stamps observations with their time of arrival. `heartbeats`: the latest of each cluster."""
+    """Stamps observations with their time of arrival. `heartbeats`: the latest of each cluster.
 
-    def __init__(self) -> None:
+    `on_request`: gets each request by name, and why its vantage is suspect. These never join the queue.
+    """
+
+    def __init__(
+        self, on_request: Callable[[Observation, str], None] = lambda request, suspect: None
+    ) -> None:
+        self._on_request = on_request
+        self._own_suspect = ""
         self._received: dict[VantageName, deque[Received]] = defaultdict(lambda: deque(maxlen=INBOX_MAX))
         self._reports: dict[VantageName, VantageReport] = {}
         self.seen: dict[VantageName, float] = {}
@@ -64,7 +71,7 @@ class Inbox:
 
     def put(self, observation: Observation, now: Now) -> None:
         """Add an observation of this process's own vantage."""
-        self._append(observation, now)
+        self._append(observation, now, self._own_suspect)
         self.seen[observation.vantage] = now.mono
 
     def receive(self, report: VantageReport, now: Now) -> int:
@@ -76,9 +83,9 @@ class Inbox:
             self.seen[report.vantage] = now.mono
             self._reports[report.vantage] = report
         taken = 0
-        for observation in report.observations:
+        for observation in (*report.observations, *report.by_name):
             if observation.vantage == report.vantage and 0.0 <= observation.age_s <= REPORT_AGE_MAX_S:
-                self._append(observation, now)
+                self._append(observation, now, report.suspect)
                 taken += 1
         return taken
 
@@ -106,6 +113,7 @@ class Inbox:
 
     def note_self(self, report: VantageReport, now: Now) -> None:
         """Note whether the controller's own vantage passes its self-check."""
+        self._own_suspect = report.suspect
         self.seen[report.vantage] = now.mono
         self._reports[report.vantage] = report
 
@@ -117,7 +125,10 @@ class Inbox:
         self._reports.clear()
         return received, reports
 
-    def _append(self, observation: Observation, now: Now) -> None:
+    def _append(self, observation: Observation, now: Now, suspect: str) -> None:
+        if observation.signal is Signal.BY_NAME:
+            self._on_request(observation, suspect)
+            return
         queue = self._received[observation.vantage]
         if len(queue) == INBOX_MAX:
             self.dropped += 1

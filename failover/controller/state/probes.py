@@ -7,29 +7,46 @@ from failover.model.ids import ClusterName, Subject
 from failover.model.observation import ProbeDefinition
 from failover.model.policy import Policy
 from failover.model.records import ZoneState
-from failover.probes import build_definitions
+from failover.probes import build_definitions, build_requests
 
 
 class Probes:
-    """`definitions`: every probe that vantages send. `hashes`: of each, by its key."""
+    """`definitions`: every probe of a cluster that vantages send. `hashes`: of each, by its key. `by_name`: their requests by name."""
 
     def __init__(self, ports: Ports, read_ca: Callable[[str], str]) -> None:
         self._ports, self._read_ca = ports, read_ca
         self._targets: dict[Subject, tuple[str, ...]] = {}
         self.definitions: tuple[ProbeDefinition, ...] = ()
+        self._members: dict[tuple[str, str], tuple[str, ...]] = {}
+        self.by_name: tuple[ProbeDefinition, ...] = ()
         self.hashes: dict[tuple[str, str, str], str] = {}
 
     def define(self, policy: Policy) -> None:
         """Raises and changes nothing if a probe names a CA bundle that is gone."""
+        by_name = build_requests(policy, self._read_ca, self._members)
         self.definitions = build_definitions(policy, self._ports.api_servers, self._read_ca, self._targets)
         self.hashes = {item.key: item.definition_hash for item in self.definitions}
+        self.by_name = by_name
 
     def follow_members(self, policy: Policy, zones: Iterable[ZoneState]) -> bool:
         """Whether a member leads elsewhere now. A zone that cannot be read keeps its last targets."""
-        before, self._targets = self._targets, self._targets | probe_targets(policy, zones)
-        if before != self._targets:
+        before, states = (self._targets, self._members), list(zones)
+        self._targets = self._targets | probe_targets(policy, states)
+        if policy.measures_clients:
+            self._members = self._members | _member_targets(states)
+        if changed := before != (self._targets, self._members):
             self.define(policy)
-        return before != self._targets
+        return changed
+
+
+def _member_targets(zones: Iterable[ZoneState]) -> dict[tuple[str, str], tuple[str, ...]]:
+    """By steered name and cluster: the targets of its members, at all providers."""
+    found: dict[tuple[str, str], tuple[str, ...]] = {}
+    for held in (one for state in zones for one in state.record_sets):
+        for member in (one for one in held.members if not one.foreign):
+            targets = (one for record in member.records for one in record.targets)
+            found[held.name, member.value] = (*found.get((held.name, member.value), ()), *targets)
+    return found
 
 
 def probe_targets(policy: Policy, zones: Iterable[ZoneState]) -> dict[Subject, tuple[str, ...]]:

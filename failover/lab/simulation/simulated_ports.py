@@ -26,6 +26,7 @@ from failover.model.steps import ScaleField
 
 from . import trace
 from .controller_processes import ControllerProcess
+from .requests_by_name import SimClient
 from .simulated_targets import SimCluster, SimZone
 from .true_state import LATENCY_S, TrueState
 
@@ -420,10 +421,16 @@ class SimProber:
         self._vantage = process.vantage
         self._process = process
         self.actual: dict[tuple[str, str, str], Outcome] = {}
+        self._client = SimClient(world, process.vantage)
 
     async def probe(self, definition: ProbeDefinition) -> ProbeResult:
         """Send one probe."""
         world = self._world
+        if definition.by_name is not None:
+            silent_resolver = ProbeResult(outcome=Outcome.LOCAL, detail="the resolver gives no answer")
+            result = silent_resolver if self._process.cut_off else self._client.ask(definition)
+            await world.clock.sleep(result.latency_ms / 1000)
+            return result
         if definition.subject.cluster not in world.clusters:  # a reference
             silent = self._process.cut_off or world.vantage_of(self._process).faults.has("suspect")
             await world.clock.sleep(definition.timeout_s if silent else LATENCY_S)

@@ -6,12 +6,13 @@ arrive together share a report. To save CPU, one timer drives all vantages in st
 
 import heapq
 import random
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import NamedTuple, Protocol
 
 from failover.controller.app import Controller
-from failover.model.observation import Observation, Outcome, ProbeDefinition, VantageReport
+from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult, VantageReport
 from failover.model.policy import Policy
 
 from . import trace
@@ -60,6 +61,7 @@ class PendingObservation(NamedTuple):
     latency_s: float
     ended: float
     slept_s: float = 0.0
+    by_name: ProbeResult | None = None
 
 
 class Network(Protocol):
@@ -86,10 +88,12 @@ class Network(Protocol):
 
 
 class Probing:
-    """The probe series of a vantage, from one start to the next."""
+    """The probe series of a vantage, from one start to the next. `ask`: sends a request by name."""
 
-    def __init__(self, world: Network, state: VantageState) -> None:
-        self._world, self._state = world, state
+    def __init__(
+        self, world: Network, state: VantageState, ask: Callable[[ProbeDefinition], ProbeResult]
+    ) -> None:
+        self._world, self._state, self._ask = world, state, ask
         self._boot_id = f"{state.name}-{state.boot}"
         self._generation = ""
         self._jitter = world.policy.fleet.timing.jitter
@@ -110,7 +114,7 @@ class Probing:
         if listed is None or listed.policy.generation == self._generation:
             return
         self._generation = str(listed.policy.generation)
-        wanted = {item.key: item for item in listed.definitions}
+        wanted = {item.key: item for item in listed.definitions + listed.by_name}
         self._series = [item for item in self._series if wanted.get(item.definition.key) == item.definition]
         kept = {item.definition.key for item in self._series}
         numbers = count(max((item.number for item in self._series), default=-1) + 1)
@@ -155,7 +159,10 @@ class Probing:
     def _probe(self, definition: ProbeDefinition, digest: str, now: float) -> float:
         """Send one probe and queue its observation. Returns the probe's duration in seconds."""
         world, faults = self._world, self._state.faults
-        outcome, latency_s = world.run_probe(self._state.name, definition)
+        if by_name := self._ask(definition) if definition.by_name else None:
+            outcome, latency_s = by_name.outcome, by_name.latency_ms / 1000
+        else:
+            outcome, latency_s = world.run_probe(self._state.name, definition)
         self._sequence += 1
         ended = now + latency_s
         late_s, times = TRANSPORT_S, 1
@@ -164,13 +171,21 @@ class Probing:
             if faults.has("reorder"):
                 late_s += world.random.random() * faults.top("reorder", 0.0)
             times = 2 if faults.has("double") else 1
-        reported = world.reported_outcome(self._state.name, definition, outcome)
+        reported = outcome if by_name else world.reported_outcome(self._state.name, definition, outcome)
         for turn in range(times):
             at = ended + late_s * (turn + 1)
             heapq.heappush(
                 self._sent,
                 PendingObservation(
-                    at, self._sequence, definition, digest, outcome, reported, latency_s, ended
+                    at,
+                    self._sequence,
+                    definition,
+                    digest,
+                    outcome,
+                    reported,
+                    latency_s,
+                    ended,
+                    by_name=by_name,
                 ),
             )
         return latency_s
@@ -194,21 +209,21 @@ class Probing:
                 suspect="its references do not answer" if state.faults.has("suspect") else "",
                 journal_head=head,
                 journal_mark=mark,
-                observations=observations,
-            )
+            ).carrying(observations)
             controller.receive(report)
             if controller.policy.generation != self._generation:
                 self._pull_at = now  # the answer to a report says so
             if controller.journal_head > head:
                 world.journal_heads[state.name] = (controller.journal_head, controller.journal_mark)
             for item, observation in zip(arrived, observations, strict=True):
-                world.note_observation(
-                    trace.ObservationReceived(now, process.holder, observation, item.ended, item.actual)
-                )
+                if item.by_name is None:
+                    world.note_observation(
+                        trace.ObservationReceived(now, process.holder, observation, item.ended, item.actual)
+                    )
 
     def _observation_of(self, item: PendingObservation, now: float, skew_s: float) -> Observation:
         age_s = max(0.0, now - item.ended - item.slept_s + skew_s)
-        return Observation(
+        found = Observation(
             vantage=self._state.name,  # type: ignore[arg-type]
             boot_id=self._boot_id,
             sequence=item.number,
@@ -221,3 +236,6 @@ class Probing:
             generation=self._generation,
             definition=item.digest,
         )
+        if (result := item.by_name) is None or (asked := item.definition.by_name) is None:
+            return found
+        return replace(found, name=asked.name, leads_to=result.leads_to, detail=result.detail)

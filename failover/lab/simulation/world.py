@@ -23,6 +23,7 @@ from .controller_processes import ControllerProcess, ProcessClock, SimSource
 from .databases.port import SimDriver
 from .fleet import WHOLE, Shape
 from .pushed_source import PushedSource
+from .requests_by_name import SimClient
 from .simulated_etcd import SimReplica
 from .simulated_ports import SimClusterPort, SimProber, SimStorePort, SimZonePort
 from .simulated_receivers import SimSender
@@ -103,7 +104,7 @@ class SimulatedWorld(TrueState):
         if state.probing is not None:
             state.probing.stop()
         state.boot += 1
-        state.probing = Probing(self, state)
+        state.probing = Probing(self, state, SimClient(self, name).ask)
 
     @property
     def probe_list_source(self) -> Controller | None:

@@ -1,0 +1,133 @@
+"""Asks for applications by name, as a client does: keeps each answer for its TTL, and takes its addresses in turn.
+
+It does no I/O. A prober brings the resolver's answers, and sends the request.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from failover.model.addresses import is_address
+from failover.model.ids import ClusterName
+from failover.model.observation import ByName, Outcome, ProbeDefinition, ProbeResult
+from failover.model.text import one_line
+from failover.model.zones import NameServer
+from failover.probes.classify import DETAIL_MAX
+
+RETRY_S = 10.0
+"""A cluster's host name without an address is looked up again after so long."""
+ADDRESSES_KEPT = 64
+"""Of one host name. A cloud's load balancer answers with a changing part of its addresses."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Resolution:
+    """A resolver's answer. `aliases`: the targets of its CNAMEs. `silence`: why there is no answer; "" if there is one.
+
+    Host names are in lower case, without the final dot.
+    """
+
+    addresses: tuple[str, ...] = ()
+    aliases: tuple[str, ...] = ()
+    ttl_s: float = 0.0
+    silence: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Cached:
+    resolution: Resolution = Resolution()
+    until_mono: float = float("-inf")
+    seen: tuple[str, ...] = ()
+    """The addresses of this answer and of earlier ones."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Aim:
+    """`request`: to one address. Its subject has the cluster of that address, or ""."""
+
+    request: ProbeDefinition
+    leads_to: tuple[ClusterName, ...]
+
+    def completed(self, result: ProbeResult) -> ProbeResult:
+        where = self.request.subject.cluster or self.request.address
+        detail = "" if result.outcome.is_success else f"{result.detail or result.outcome} at {where}"
+        return replace(result, leads_to=self.leads_to, detail=one_line(detail, DETAIL_MAX))
+
+
+class NameClient:
+    """The cache of one vantage. For each request: look up the hosts of `lookups`, `learn` each answer, then `aim`."""
+
+    def __init__(self) -> None:
+        self._cache: dict[tuple[tuple[NameServer, ...], str], _Cached] = {}
+        self._turns: Counter[tuple[str, str, str]] = Counter()
+
+    def lookups(self, definition: ProbeDefinition, now_mono: float) -> Iterator[list[str]]:
+        """Two rounds: the name itself, and then the clusters' host names if an address is still no cluster's."""
+        asked = by_name_of(definition)
+
+        def expired(*hosts: str) -> list[str]:
+            return [one for one in dict.fromkeys(hosts) if self._cached(asked, one).until_mono <= now_mono]
+
+        yield expired(definition.address)
+        if not all(self._clusters_by_address(definition).values()):
+            yield expired(*(one for place in asked.places for one in place.targets if not is_address(one)))
+
+    def learn(self, definition: ProbeDefinition, host: str, resolution: Resolution, now_mono: float) -> None:
+        asked = by_name_of(definition)
+        keep_s = resolution.ttl_s if resolution.addresses or host == definition.address else RETRY_S
+        seen = tuple(dict.fromkeys((*resolution.addresses, *self._cached(asked, host).seen)))
+        self._cache[asked.resolvers, host] = _Cached(
+            resolution=resolution, until_mono=now_mono + keep_s, seen=seen[:ADDRESSES_KEPT]
+        )
+
+    def aim(self, definition: ProbeDefinition) -> Aim | ProbeResult:
+        """The next request, or its result if there is no address to send it to."""
+        clusters = self._clusters_by_address(definition)
+        if not clusters:
+            return _without_address(
+                definition.address, self._cached(by_name_of(definition), definition.address)
+            )
+        self._turns[definition.key] += 1
+        address = sorted(clusters)[self._turns[definition.key] % len(clusters)]
+        subject = replace(definition.subject, cluster=next(iter(clusters[address]), ClusterName("")))
+        return Aim(
+            request=replace(definition, address=address, subject=subject, by_name=None),
+            leads_to=tuple(sorted({name for names in clusters.values() for name in names})),
+        )
+
+    def _cached(self, asked: ByName, host: str) -> _Cached:
+        return self._cache.get((asked.resolvers, host)) or _Cached()
+
+    def _clusters_by_address(self, definition: ProbeDefinition) -> dict[str, list[ClusterName]]:
+        asked = by_name_of(definition)
+        answer = self._cached(asked, definition.address).resolution
+        targets = [(place.cluster, one) for place in asked.places for one in place.targets]
+        return {
+            address: [cluster for cluster, one in targets if one == address]
+            or [cluster for cluster, one in targets if one in answer.aliases]
+            or [
+                cluster
+                for cluster, one in targets
+                if one != definition.address and address in self._cached(asked, one).seen
+            ]
+            for address in answer.addresses
+        }
+
+
+def by_name_of(definition: ProbeDefinition) -> ByName:
+    assert definition.by_name is not None
+    return definition.by_name
+
+
+def _without_address(host: str, cached: _Cached) -> ProbeResult:
+    """A name that never resolved here may be private, so it says nothing about clients."""
+    if cached.resolution.silence:
+        outcome, detail = (
+            Outcome.LOCAL,
+            f"the resolver gives no answer for {host}: {cached.resolution.silence}",
+        )
+    elif cached.seen:
+        outcome, detail = Outcome.WRONG_ANSWER, f"{host} has no address any more"
+    else:
+        outcome, detail = Outcome.LOCAL, f"{host} has never resolved at this vantage"
+    return ProbeResult(outcome=outcome, detail=one_line(detail, DETAIL_MAX))
