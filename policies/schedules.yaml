@@ -14,13 +14,13 @@ spec:
 apiVersion: failover/v1alpha1
 kind: Schedule
 metadata:
-  name: monthly-drill
+  name: monthly-maintenance
 spec:
   cron: "0 10 1 * *"
   timezone: UTC
   job: drain
   domain: cluster/eu-west-b1
-  reason: monthly drill
+  reason: monthly maintenance
   suspended: true          # delete this line to run it
 ---
 # Would the fleet survive the loss of any region? Checked every 30 minutes without a schedule; this checks more often.

@@ -51,6 +51,7 @@ from failover.policy.documents import (
     DatabaseDocument,
     DNSDocument,
     DNSZoneDocument,
+    DrillDocument,
     FleetDocument,
     GuardsDocument,
     NotifierDocument,
@@ -58,6 +59,7 @@ from failover.policy.documents import (
     UserDocument,
     workloads_alike,
 )
+from failover.policy.drill_document import compile_drill
 from failover.policy.fleet_document import ClusterProbe, FleetSpec, Probe
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.generation import generation_of
@@ -135,6 +137,12 @@ def compile_policy(parsed: Sequence[Parsed], workloads: Workloads | None = None)
             compile_database(item.document.metadata.name, item.document.spec, partial(path_of, item))
             for item in sorted(
                 documents_of(parsed, DatabaseDocument), key=lambda one: one.document.metadata.name
+            )
+        ),
+        drills=tuple(
+            compile_drill(item.document.metadata.name, item.document.spec, index)
+            for item in sorted(
+                documents_of(parsed, DrillDocument), key=lambda one: one.document.metadata.name
             )
         ),
         users=tuple(sorted(map(_user, documents_of(parsed, UserDocument)), key=lambda one: one.name)),
@@ -325,6 +333,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         data_probe=_probe(item, spec.probe) if spec.probe is not None else None,
         failback_steps=tuple(spec.failback_steps),
         tier=spec.tier,
+        rto_s=spec.rto,
         survives=DomainKind(spec.survives) if spec.survives else None,
         windows=tuple(window_of(index, one) for one in spec.windows),
         together=of_folder if spec.together is None else spec.together,

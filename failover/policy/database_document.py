@@ -84,6 +84,11 @@ class DatabaseSpec(Document):
         30.0,
         description="A copy that is further behind warns, takes no planned move, and is not promoted by automation. At least 5s.",
     )
+    rpo: Duration | None = Field(
+        None,
+        description="Promise that a loss takes at most the writes of this time. A drill that switches the database measures the "
+        "copy's lag against it.",
+    )
     promote: Literal["person", "when-fenced", "unfenced"] = Field(
         "person",
         description="Who promotes a copy once the writer is lost: only a `person`; automation once the old writer is seen to be "
@@ -134,6 +139,7 @@ def compile_database(name: str, spec: DatabaseSpec, path_of: Callable[[str], str
         ca_file=path_of(spec.ca_file),
         profile=spec.profile,
         endpoint=spec.endpoint,
+        rpo_s=spec.rpo,
     )
 
 

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, model_validator
 
 from failover.policy.database_document import DatabaseSpec, DatabaseUseDocument
+from failover.policy.drill_document import DrillSpec
 from failover.policy.fields import (
     API_VERSION_PATTERN,
     KEY_PATTERN,
@@ -15,10 +16,10 @@ from failover.policy.fields import (
     Name,
     PublishedName,
     Steer,
-    Words,
 )
 from failover.policy.fleet_document import Amounts, ClusterSpec, FleetSpec, Labels, Probe
 from failover.policy.notifier_document import NotifierSpec
+from failover.policy.schedule_document import ScheduleSpec
 from failover.policy.user_document import UserSpec
 from failover.policy.zone_document import ZoneSpec
 
@@ -299,6 +300,11 @@ class ApplicationSpec(Document):
         None,
         description="Promise that the application outlives the loss of any one such domain. `failover survivability` checks it.",
     )
+    rto: Duration | None = Field(
+        None,
+        description="Promise that clients are served elsewhere this soon after a loss. Drills and real incidents are measured "
+        "against it. Needs `dns`.",
+    )
     windows: list[WindowDocument] = Field(
         [], max_length=1000, description="Hours in which other weights or groups hold."
     )
@@ -390,27 +396,6 @@ class GuardsSpec(Document):
     )
 
 
-class ScheduleSpec(Document):
-    """One calendar entry. While automation is paused or a run is under way, only `survivability` starts."""
-
-    cron: Line = Field(description="When the job starts: minute, hour, day, month, weekday.")
-    timezone: Line = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
-    jitter: Duration = Field(
-        0.0, description="Random delay of the start. Shorter than the time between two starts."
-    )
-    job: Literal[
-        "deep-probe", "validate", "report", "drain", "failback", "rebalance", "survivability", "deploy"
-    ] = Field(
-        description="`deep-probe` reads every cluster and zone and checks the access rights. `validate` does what `failover "
-        "validate --live` does. `report` puts the state of the fleet into one sentence. `survivability` checks the loss of "
-        "every domain. `drain` and `failback` move `domain`. `rebalance` moves replicas to a better placement. `deploy` puts "
-        "objects right that differ from the version deployed last, and never brings a new one."
-    )
-    domain: Line = Field("", description="Domain of a `drain` or a `failback`, such as `region/eu-west`.")
-    reason: Words = Field("", description="Reason that the run's report gives.")
-    suspended: bool = Field(False, description="Keep the entry, and do not run it.")
-
-
 class _Kinded(Document):
     api_version: Literal["failover/v1alpha1"]
     metadata: Metadata
@@ -465,6 +450,13 @@ class ScheduleDocument(_Kinded):
     spec: ScheduleSpec
 
 
+class DrillDocument(_Kinded):
+    """A rehearsal of the loss of a domain, at certain times or on command."""
+
+    kind: Literal["Drill"]
+    spec: DrillSpec
+
+
 class NotifierDocument(_Kinded):
     """A receiver of notifications: a pager, a chat, an Alertmanager or a webhook."""
 
@@ -487,6 +479,7 @@ KINDS: dict[str, type[_Kinded]] = {
     "Database": DatabaseDocument,
     "Guards": GuardsDocument,
     "Schedule": ScheduleDocument,
+    "Drill": DrillDocument,
     "Notifier": NotifierDocument,
     "User": UserDocument,
 }

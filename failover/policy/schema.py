@@ -14,6 +14,7 @@ from failover.policy.documents import (
     ApplicationDocument,
     DatabaseDocument,
     DNSZoneDocument,
+    DrillDocument,
     FleetDocument,
     GuardsDocument,
     JoinedClusterDocument,
@@ -37,6 +38,7 @@ def json_schema() -> dict[str, Any]:
         | DatabaseDocument
         | GuardsDocument
         | ScheduleDocument
+        | DrillDocument
         | NotifierDocument
         | UserDocument
     )

@@ -266,7 +266,7 @@ VALUES = st.recursive(
 
 @given(
     st.dictionaries(KEYS, VALUES, max_size=5),
-    st.sampled_from(["Fleet", "DNSZone", "Application", "Guards", "Schedule", "Notifier", "User"]),
+    st.sampled_from(["Fleet", "DNSZone", "Application", "Guards", "Schedule", "Drill", "Notifier", "User"]),
 )
 @settings(max_examples=150, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 def test_any_document_loads_or_is_refused_with_sentences(tmp_path: Path, spec: dict, kind: str) -> None:

@@ -47,6 +47,11 @@ def _whole(item: Parsed) -> Iterator[Problem]:
             ("spec",),
             "onShortage is missing: choose partial (move what fits), hold (move nothing) or shed (later tiers make room)",
         )
+    if spec.rto == 0:
+        yield item.marked.problem(("spec", "rto"), "must be longer than 0s")
+    elif spec.rto is not None and not spec.dns and not item.repaired:
+        sentence = "is measured by requests for the application's DNS names, and it has none: add `dns`, or remove `rto`"
+        yield item.marked.problem(("spec", "rto"), sentence)
     steps = spec.failback_steps
     if not steps or steps[-1] != 100 or sorted(set(steps)) != steps:
         yield item.marked.problem(("spec", "failbackSteps"), "must rise and end with 100")

@@ -14,6 +14,7 @@ from failover.policy.documents import (
 )
 from failover.policy.lint.applications import check_applications
 from failover.policy.lint.databases import check_databases
+from failover.policy.lint.drills import check_drills
 from failover.policy.lint.fleet import check_fleet
 from failover.policy.lint.guards import check_guards
 from failover.policy.lint.health_checks import check_prepared
@@ -32,6 +33,7 @@ KINDS_BESIDE_FLEET = (
     "Database",
     "Guards",
     "Schedule",
+    "Drill",
     "Notifier",
     "User",
 )
@@ -72,6 +74,7 @@ def check_all(
     for item in documents_of(parsed, ScheduleDocument):
         yield from check_schedule(item, known)
     yield from check_databases(parsed, broken, known)
+    yield from check_drills(parsed, broken, known)
     yield from check_notifiers(parsed, broken)
     yield from check_users(parsed, broken)
 

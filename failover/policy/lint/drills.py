@@ -1,0 +1,137 @@
+"""Checks Drill documents: what takes part exists and can move, and no drill is due while another is under way."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime, timedelta
+from itertools import product
+from typing import Any
+
+from failover.model.ids import Domain, DomainKind
+from failover.model.reasons import Problem
+from failover.model.text import short_duration
+from failover.policy.compile import Parsed, documents_of
+from failover.policy.cron import CronError, translated, trigger_of, zone_of
+from failover.policy.documents import KINDS, ApplicationDocument, DatabaseDocument, DrillDocument
+from failover.policy.lint.known_names import Known, unknown
+from failover.policy.marked import Marked
+
+FIRST, LAST = datetime(2024, 1, 1, tzinfo=UTC), datetime(2052, 1, 1, tzinfo=UTC)
+"""Days and weekdays repeat after 28 years. The span is fixed, so that a policy is valid on every day or on none."""
+STARTS_MAX = 400
+SECOND = timedelta(seconds=1)
+
+
+def check_drills(parsed: Sequence[Parsed], broken: Sequence[Marked], known: Known) -> Iterator[Problem]:
+    timed = []
+    for item in documents_of(parsed, DrillDocument):
+        yield from _domains(item, known)
+        yield from _how(item)
+        applications, databases = (
+            {one.document.metadata.name: one.document.spec for one in documents_of(parsed, kind)}
+            for kind in (ApplicationDocument, DatabaseDocument)
+        )
+        yield from _exist(item, "Application", applications, broken)
+        yield from _exist(item, "Database", databases, broken)
+        yield from _can_move(item, applications, databases)
+        wrong, spec = list(_times(item)), item.document.spec
+        yield from wrong
+        if spec.cron and not (wrong or spec.suspended or item.repaired):
+            timed.append((item, trigger_of(spec.cron, spec.timezone)))
+    yield from _overlaps(timed)
+
+
+def _domains(item: Parsed, known: Known) -> Iterator[Problem]:
+    seen = set[Domain]()
+    for number, text in enumerate(item.document.spec.domains):
+        sentence = known.no_domain(text)
+        for domain in () if sentence else known.called.get(text, ()):
+            if domain.kind is DomainKind.FLEET:
+                sentence = "nothing would be left to move to: name a provider, region, datacenter or cluster"
+            elif domain in seen:
+                sentence = f"{domain} is named already"
+            seen.add(domain)
+        if sentence:
+            yield item.marked.problem(("spec", "domains", number), sentence)
+
+
+def _how(item: Parsed) -> Iterator[Problem]:
+    spec = item.document.spec
+    if spec.how == "application" and not spec.applications and not item.repaired:
+        yield item.marked.problem(
+            ("spec", "how"), "`how: application` needs `applications`: name those that move"
+        )
+    if spec.how == "region" and spec.applications:
+        sentence = "`how: region` moves all applications: remove these, or say `how: application`"
+        yield item.marked.problem(("spec", "applications"), sentence)
+
+
+def _exist(item: Parsed, kind: str, valid: Mapping[str, Any], broken: Sequence[Marked]) -> Iterator[Problem]:
+    if not all(one.get("kind") in tuple(KINDS) for one in broken):
+        return
+    names = {*valid, *(str(one.get("metadata", "name")) for one in broken if one.get("kind") == kind)}
+    field = f"{kind.lower()}s"
+    for number, name in enumerate(getattr(item.document.spec, field)):
+        if name not in names:
+            yield item.marked.problem(("spec", field, number), unknown(kind.lower(), name, names))
+
+
+def _can_move(
+    item: Parsed, applications: Mapping[str, Any], databases: Mapping[str, Any]
+) -> Iterator[Problem]:
+    spec = item.document.spec
+    for number, name in enumerate(spec.databases):
+        if name in databases and databases[name].driver == "manual":
+            sentence = f"{name} has `driver: manual`, so only a person can switch it: remove it here"
+            yield item.marked.problem(("spec", "databases", number), sentence)
+    for number, name in enumerate(
+        spec.applications if spec.how == "application" and not item.repaired else ()
+    ):
+        for use in applications[name].databases if name in applications else ():
+            if use.beside and use.name not in spec.databases:
+                sentence = f"{name} runs beside database {use.name}, and moves only with it: add {use.name} to `databases`"
+                yield item.marked.problem(("spec", "applications", number), sentence)
+
+
+def _times(item: Parsed) -> Iterator[Problem]:
+    spec = item.document.spec
+    for field, read in (("cron", translated), ("timezone", zone_of)):
+        try:
+            if field != "cron" or spec.cron:
+                read(getattr(spec, field))
+        except CronError as error:
+            yield item.marked.problem(("spec", field), str(error))
+
+
+def _overlaps(timed: Sequence[tuple[Parsed, Any]]) -> Iterator[Problem]:
+    for (at, (item, own)), (other_at, (other, theirs)) in product(enumerate(timed), repeat=2):
+        spec, name = item.document.spec, other.document.metadata.name
+        if other_at < at and (met := _meeting(own, theirs, timedelta(0), SECOND)):
+            sentence = f"is due at the same time as drill {name}, such as {met[0]:%d %B, %H:%M} UTC; one drill runs at a time"
+            yield item.marked.problem(("spec", "cron"), sentence)
+        elif spec.how != "plan" and (
+            met := _meeting(own, theirs, SECOND, timedelta(seconds=spec.hold) + SECOND)
+        ):
+            whose = "its own next start" if other is item else f"drill {name}"
+            yield item.marked.problem(
+                ("spec", "hold" if "hold" in spec.model_fields_set else "cron"),
+                f"a hold of {short_duration(spec.hold)} reaches into {whose}, which can be due "
+                f"{short_duration((met[1] - met[0]).total_seconds())} later: shorten `hold`, or change `cron`",
+            )
+
+
+def _meeting(first: Any, second: Any, least: timedelta, below: timedelta) -> tuple[datetime, datetime] | None:
+    """Starts of two triggers, the second at least `least` and less than `below` after the first. It skips starts that cannot meet."""
+    at = FIRST
+    for _ in range(STARTS_MAX):
+        one = _next(first, at)
+        other = _next(second, one + least) if one is not None else None
+        if one is None or other is None:
+            return None
+        if other - one < below:
+            return one, other
+        at = other - below + SECOND
+    return None
+
+
+def _next(trigger: Any, at: datetime) -> datetime | None:
+    found: datetime | None = trigger.get_next_fire_time(None, at) if at < LAST else None
+    return found and found.astimezone(UTC)

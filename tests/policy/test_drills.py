@@ -1,0 +1,78 @@
+"""A Drill compiles, and each mistake in it gets a sentence at its place."""
+
+from pathlib import Path
+
+import pytest
+
+from failover.model.codec import canonical_json
+from failover.model.drills import Drill, How
+from failover.policy import load
+from tests.policy.test_databases import Fields, database, document, folder_with, problems, shop
+
+
+def drill(name: str = "monthly", **spec: object) -> str:
+    return document("Drill", name, {"domains": ["south"], "how": "region", **spec})
+
+
+def promising(rto: str, *, named: bool = True) -> str:
+    dns = "  dns: [{name: shop.example.net, zone: internal}]\n" * named
+    return f"{shop()}{dns}  rto: {rto}\n"
+
+
+def test_a_drill_and_the_promises_compile(tmp_path: Path) -> None:
+    documents = (
+        drill(cron="0 10 1 * *", stopAt="2.5%"),
+        drill("asked"),
+        promising("3m"),
+        database("patroni", {"rpo": "0s"}),
+    )
+    policy = load(folder_with(tmp_path, *documents)).policy
+    assert policy.drills == (
+        Drill(name="asked", domains=("region/south",), how=How.REGION),
+        Drill(name="monthly", cron="0 10 1 * *", domains=("region/south",), how=How.REGION, stop_at=2.5),
+    )
+    assert (policy.applications[0].rto_s, policy.databases[0].rpo_s) == (180, 0)
+
+
+def test_a_policy_without_them_has_none_in_its_generation(tmp_path: Path) -> None:
+    text = canonical_json(load(folder_with(tmp_path, shop(), database("patroni"))).policy)
+    assert not any(word in text for word in ('"drills"', '"rto_s"', '"rpo_s"'))
+
+
+@pytest.mark.parametrize(
+    ("spec", "place", "sentence"),
+    [
+        ({"domains": ["sout"]}, "domains[0]", "there is no domain 'sout'"),
+        ({"domains": ["fleet"]}, "domains[0]", "nothing would be left"),
+        ({"domains": ["south", "region/south"]}, "domains[1]", "is named already"),
+        ({"how": "application"}, "how", "needs `applications`"),
+        ({"applications": ["shop"]}, "applications", "moves all applications"),
+        ({"how": "application", "applications": ["shp"]}, "applications[0]", "did you mean 'shop'"),
+        ({"how": "application", "applications": ["shop"]}, "applications[0]", "add orders to `databases`"),
+        ({"databases": ["order"]}, "databases[0]", "did you mean 'orders'"),
+        ({"databases": ["orders"]}, "databases[0]", "`driver: manual`"),
+        ({"stopAt": 0.5}, "stopAt", "such as 0.5%"),
+        ({"cron": "0 10"}, "cron", "has 2 fields"),
+        ({"timezone": "Mars"}, "timezone", "no time zone"),
+        ({"cron": "0 * * * *", "hold": "1h"}, "hold", "reaches into its own next start"),
+        ({"cron": "0 9 13 * *", "hold": "61m"}, "hold", "into drill fridays, which can be due 60 min later"),
+        ({"cron": "0 11 13 2 *", "timezone": "Europe/Berlin"}, "cron", "same time as drill fridays"),
+    ],
+)
+def test_a_mistake_has_its_place(spec: Fields, place: str, sentence: str, tmp_path: Path) -> None:
+    fridays = drill("fridays", cron="0 10 * * fri", how="plan", suspended=spec.get("hold") == "1h")
+    others = database("manual"), shop({"name": "orders", "beside": True}), fridays
+    (found,) = problems(tmp_path, *others, drill(**spec))
+    assert "orders.yaml:" in found
+    assert f"spec.{place}" in found
+    assert sentence in found
+
+
+def test_drills_that_never_meet_are_valid(tmp_path: Path) -> None:
+    documents = drill(cron="0 10 1 * *", hold="25m"), drill("often", cron="30 * * * *", how="plan", hold="2h")
+    assert len(load(folder_with(tmp_path, *documents)).policy.drills) == 2
+
+
+def test_an_rto_needs_a_name(tmp_path: Path) -> None:
+    assert "add `dns`, or remove `rto`" in problems(tmp_path, promising("3m", named=False))[0]
+    assert "longer than 0s" in problems(tmp_path, promising("0s"))[0]
