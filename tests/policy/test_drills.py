@@ -11,7 +11,7 @@ from tests.policy.test_databases import Fields, database, document, folder_with,
 
 
 def drill(name: str = "monthly", **spec: object) -> str:
-    return document("Drill", name, {"domains": ["south"], "how": "region", **spec})
+    return document("Drill", name, {"domains": ["region/south"], "how": "region", **spec})
 
 
 def promising(rto: str, *, named: bool = True) -> str:
@@ -22,13 +22,13 @@ def promising(rto: str, *, named: bool = True) -> str:
 def test_a_drill_and_the_promises_compile(tmp_path: Path) -> None:
     documents = (
         drill(cron="0 10 1 * *", stopAt="2.5%"),
-        drill("asked"),
+        drill("asked", domains=["south-1"]),
         promising("3m"),
         database("patroni", {"rpo": "0s"}),
     )
     policy = load(folder_with(tmp_path, *documents)).policy
     assert policy.drills == (
-        Drill(name="asked", domains=("region/south",), how=How.REGION),
+        Drill(name="asked", domains=("cluster/south-1",), how=How.REGION),
         Drill(name="monthly", cron="0 10 1 * *", domains=("region/south",), how=How.REGION, stop_at=2.5),
     )
     assert (policy.applications[0].rto_s, policy.databases[0].rpo_s) == (180, 0)
@@ -44,7 +44,7 @@ def test_a_policy_without_them_has_none_in_its_generation(tmp_path: Path) -> Non
     [
         ({"domains": ["sout"]}, "domains[0]", "there is no domain 'sout'"),
         ({"domains": ["fleet"]}, "domains[0]", "nothing would be left"),
-        ({"domains": ["south", "region/south"]}, "domains[1]", "is named already"),
+        ({"domains": ["south-1", "cluster/south-1"]}, "domains[1]", "is named already"),
         ({"how": "application"}, "how", "needs `applications`"),
         ({"applications": ["shop"]}, "applications", "moves all applications"),
         ({"how": "application", "applications": ["shp"]}, "applications[0]", "did you mean 'shop'"),
