@@ -63,7 +63,9 @@ class DueOnce(Oracle):
     def _due_in_reach(self) -> list[ClusterName]:
         since = self.world.mono - RETURNED_S
         return [
-            name for name in self._members() if self._is_due(name) and self.silent_at.get(name, 0.0) < since
+            name
+            for name in self._members()
+            if self._is_due(name) and self._answers(name) and self.silent_at.get(name, 0.0) < since
         ]
 
     def _find(self, name: ClusterName) -> bool:
