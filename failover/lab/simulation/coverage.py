@@ -89,8 +89,11 @@ RARE = {
     "stale-evidence": "needs a quorum to fall silent between a verdict and its first change",
 }
 """Rules that 1,000 seeds reach at least once, but not twenty times."""
-TOO_LONG = {"I4 OnlyAfterTenBadMinutes": "seeds are shorter than ten minutes; `make disasters` plays it"}
-"""Oracles that no seed meets."""
+TOO_LONG = {
+    "I4 OnlyAfterTenBadMinutes": "seeds are shorter than ten minutes; `make disasters` plays it",
+    "I54 DrillsEndAtHome": "the seeds with drills have a range of their own",
+}
+"""Oracles that no ordinary seed meets."""
 DATABASE_SEEDS_MIN, DATABASE_SEEDS_FOR_RULES = 30, 200
 OF_DATABASES = ("starts-empty", "writer-answers", "copy-behind")
 """Rules that only seeds with a database reach."""

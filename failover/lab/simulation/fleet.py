@@ -72,6 +72,7 @@ class Shape:
     * `scheduled`: the policy has schedules and a time window, people push its changes, and controllers run every loop.
     * `trait`: one of `TRAITS`, or none.
     * `database`: the applications use a database.
+    * `drilled`: the policy has a drill, which people start and stop.
     """
 
     name: str
@@ -87,6 +88,7 @@ class Shape:
     scheduled: bool = False
     trait: str = ""
     database: bool = False
+    drilled: bool = False
 
     def with_limits(self, *, share: float, short: bool) -> "Shape":
         """The same fleet with other limits, which its name shows."""
@@ -112,6 +114,9 @@ class Shape:
     def with_timetable(self) -> "Shape":
         """The same fleet with schedules, a window and pushes. One with manifests stays as it is."""
         return self if self.deploys else replace(self, name=f"{self.name}-scheduled", scheduled=True)
+
+    def with_drills(self) -> "Shape":
+        return replace(self, name=f"{self.name}-drilled", drilled=True)
 
     def with_trait(self, trait: str) -> "Shape":
         """The same fleet with one of `TRAITS`. A short one has no room for autoscalers."""
@@ -178,6 +183,9 @@ WITH_DATABASE = tuple(
     replace(one, name=f"{one.name}-database", database=True) for one in (SMALL, INSTALLED, FEW_VANTAGES)
 )
 SHAPES |= {one.name: one for one in WITH_DATABASE}
+DRILL_SEEDS = range(8_000_001, 9_000_000)
+"""These seeds play drills under the faults of ordinary seeds. A tenth of them has a database, and its faults."""
+SHAPES |= {one.name: one for one in map(Shape.with_drills, list(SHAPES.values()))}
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
     Notifier(name=CHAT, type=NotifierType.SLACK, severities=()),
@@ -225,7 +233,11 @@ TIMING = Timing(
 
 def shape_of(seed: int) -> Shape:
     """Choose the fleet of a seed."""
-    if seed in DATABASE_SEEDS:
+    return _undrilled_shape(seed).with_drills() if seed in DRILL_SEEDS else _undrilled_shape(seed)
+
+
+def _undrilled_shape(seed: int) -> Shape:
+    if seed in DATABASE_SEEDS or (seed in DRILL_SEEDS and seed % 10 == 0):
         return Random(f"fleet/{seed}").choices(WITH_DATABASE, (3, 2, 1))[0]  # noqa: S311 - reproducible, not secret
     steered = Random(f"owners/{seed}").random() < STEERED_SHARE  # noqa: S311 - reproducible, not secret
     scheduled = Random(f"timetable/{seed}").random() < SCHEDULED_SHARE  # noqa: S311 - reproducible, not secret

@@ -18,6 +18,7 @@ from failover.model.journal import RunOpened, RunWidened, StepDone
 
 from . import trace
 from .databases.schedule import database_faults
+from .drills import end_of_drill, keep_drilling, play_one_drill
 from .exit_codes import CommandFollower
 from .fault_layers import Undo
 from .faults import FAULTS, Fault
@@ -245,6 +246,9 @@ async def _play_world(
         for planned, undo in lasting:
             _end_fault(world, planned, undo)
         typed = await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
+        if shape.drilled:
+            await play_one_drill(world)
+            typed += await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
         await wait_for_receivers(world)
         await end_of_open_runs(world)  # a time window may have opened one meanwhile
         for oracle in oracles:
@@ -300,6 +304,9 @@ async def _play_phases(
     await wait_until_healthy(world)
     if world.folder is not None:
         await deploy_first_version(world)
+    if world.policy.drills:
+        dice = random.Random(f"drills/{result.seed}")  # noqa: S311 - reproducible, not secret
+        world.background_tasks.append(asyncio.ensure_future(keep_drilling(world, dice, fault_phase_s)))
     world.backups[:] = [world.disk.copy()]
     lasting[:] = await _play_phase(world, result, result.schedule, since=0.0, fault_phase_s=fault_phase_s)
     phase = 0
@@ -328,6 +335,7 @@ async def _play_phase(
             lasting = await _play_faults(world, result, schedule, since=since, fault_phase_s=fault_phase_s)
             acks = random.Random(f"ack/{result.seed}/{since}").random() < ACKS_SHARE  # noqa: S311 - reproducible, not secret
             await _end_operator_restrictions(world, acks=acks)
+            await end_of_drill(world)
             await maybe_rebalance(world, random.Random(f"balance/{result.seed}/{since}"))  # noqa: S311 - reproducible, not secret
             asks = world.database is None  # else once: a failback waits for the commands of `status`
             await fail_back_regions(world, EARLY_FAILBACK_S if asks else 0.0)

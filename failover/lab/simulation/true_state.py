@@ -21,6 +21,7 @@ from . import trace
 from .controller_processes import ControllerProcess
 from .databases.policy import with_database
 from .databases.truth import database_of
+from .drills import with_drill
 from .fault_layers import AttributeOverrides, Layers
 from .fleet import (
     API,
@@ -62,6 +63,7 @@ class TrueState:
         self.clock = VirtualClock()
         policy = build_policy(self.random, shape)
         self.policy: Policy = with_database(policy, seed) if shape.database else policy
+        self.policy = with_drill(self.policy, seed) if shape.drilled else self.policy
         self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
         """The name that has its owner's routing records; None in a fleet without one."""
         if self.steered is not None:

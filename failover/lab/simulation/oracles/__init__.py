@@ -8,6 +8,7 @@ from .base import Oracle, Violation
 from .cron_jobs import DueOnce
 from .databases import DATABASES
 from .dns import DNS
+from .drills import DrillsEndAtHome
 from .evidence import EVIDENCE
 from .execution import EXECUTION
 from .freeze_and_warm_up import FREEZE_AND_WARM_UP
@@ -46,6 +47,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     PagesArrive,
     *TRUE_PAGES,
     TimetableIsKept,
+    DrillsEndAtHome,
 )
 
 DATABASE_ORACLES: tuple[type[Oracle], ...] = (
@@ -54,6 +56,7 @@ DATABASE_ORACLES: tuple[type[Oracle], ...] = (
     *DNS,
     *EXECUTION,
     *DATABASES,
+    DrillsEndAtHome,
 )
 """Those of the seeds with a database. The others count on replicas and clients that may be in every cluster."""
 

@@ -1,0 +1,97 @@
+"""The oracle of I54: a drill ends with the fleet as it was before, or pages."""
+
+from collections.abc import Sequence
+
+from failover.lab.simulation import trace
+from failover.lab.simulation.drills import is_under_way
+from failover.lab.simulation.faults import FAULTS
+from failover.lab.simulation.world import SimulatedWorld
+from failover.model.drills import DRILL_PREFIX, DrillBegan, DrillEnded, DrillOutcome
+from failover.model.journal import RunOpened
+from failover.status.condition import Severity
+from failover.status.conditions import conditions_of
+
+from .base import Oracle, Runs
+
+MEDDLING = ("edits", "manifests", "members", "people", "rebuilding", "workloads", "dns", "disk", "database")
+"""Areas of faults that may change replicas, names or the journal themselves."""
+
+
+class DrillsEndAtHome(Oracle):
+    """Replicas, names and the writer are compared where nobody else has changed them meanwhile."""
+
+    invariant, about = "I54", "every drill ends with the fleet as it was before, or pages"
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.before: dict[str, dict[str, object]] = {}
+        self.meddling: set[str] = set()
+        self.stranded: DrillEnded | None = None
+
+    def see(self, event: trace.Event) -> None:
+        if not self.world.policy.drills:
+            return
+        if isinstance(event, trace.FaultSwitched) and FAULTS[event.fault].area in MEDDLING:
+            self.before.clear()
+            (self.meddling.add if event.on else self.meddling.discard)(event.fault)
+        if self.stranded is not None:
+            self._check_page(self.stranded, event.at)
+        if not isinstance(event, trace.Journaled):
+            return
+        entry = event.entry.entry
+        if isinstance(entry, DrillBegan) and not self.meddling:
+            self.before[entry.id] = self._fleet()
+        elif isinstance(entry, RunOpened) and entry.actor.startswith(DRILL_PREFIX):
+            self.must(not entry.plan.overrides, event.at, f"{entry.actor} overrides {entry.plan.overrides}")
+        elif isinstance(entry, RunOpened):
+            self.before.clear()
+        elif isinstance(entry, DrillEnded):
+            self._check_end(entry, event.at)
+
+    def _check_end(self, ended: DrillEnded, at: float) -> None:
+        before = self.before.pop(ended.id, None)
+        self.must(
+            ended.home or ended.outcome is DrillOutcome.FAILED, at, f"{ended.id} is {ended.outcome}, and away"
+        )
+        if not ended.home:
+            self.stranded = ended
+        elif before is not None and ended.runs:
+            changed = {
+                key: (before.get(key), now) for key, now in self._fleet().items() if now != before.get(key)
+            }
+            self.must(
+                not changed, at, f"{ended.id} ends {ended.outcome} without a page, and has changed {changed}"
+            )
+
+    def _check_page(self, ended: DrillEnded, at: float) -> None:
+        process = self.world.acting
+        controller = process.controller if process is not None else None
+        if controller is None or not any(
+            one.ended == ended for one in controller.context.journal.drills.drills
+        ):
+            return
+        self.stranded = None
+        conditions = conditions_of(controller.status(), self.world.clock.now().wall.timestamp())
+        pages = any(one.code == "drill-away" and one.severity is Severity.PAGE for one in conditions)
+        away = any(one.run in ended.runs for one in controller.context.history.displacements)
+        self.must(pages or not away, at, f"{ended.id} cannot get home, and pages nobody")
+
+    def _fleet(self) -> dict[str, object]:
+        world = self.world
+        found: dict[str, object] = {
+            f"{ref} in {name}": workload.wanted
+            for name, cluster in world.clusters.items()
+            for ref, workload in cluster.workloads.items()
+            if not world.is_autoscaled(ref)
+        }
+        for zone in world.zones.values():
+            answers = zone.answers(zone.current).items()
+            found |= {name: sorted(held.values) for (name, kind), held in answers if kind in ("A", "CNAME")}
+        return found
+
+    def unsettled(self) -> list[str]:
+        return ["a drill is under way"] * is_under_way(self.world)
+
+    def settled(self, typed: Sequence[str]) -> None:
+        if self.world.policy.drills:
+            self.must(not self.unsettled(), self.world.mono, f"a drill never ends, after {list(typed)}")
