@@ -9,6 +9,7 @@ PYTEST = $(BIN)/python -m pytest -n auto --durations=20 --durations-min=5 $(PYTE
 SEEDS ?= 1..1000
 HOURS ?=
 DATABASE_SEEDS ?= 9000001..9000030
+DRILL_SEEDS ?= 8000001..8000030
 FRESH ?= 3000
 CASES ?= 2000
 CRASH_ARGS ?=
@@ -76,6 +77,7 @@ simulate: $(STAMP) ## the controller in simulated worlds under faults, 1,000 see
 	$(BIN)/failover simulate --seeds $(SEEDS) $(if $(HOURS),--hours $(HOURS),--marks --digests build/seeds.txt)
 	$(if $(HOURS),,PYTHONHASHSEED=4711 $(BIN)/python -m tests.simulation.replay build/seeds.txt)
 	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DATABASE_SEEDS) --marks)
+	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DRILL_SEEDS))
 
 simulate-fresh: $(STAMP) ## seeds that nobody has played: the first follows from the commit's hash (FRESH=N of them)
 	first=$$((0x$$(git rev-parse HEAD | cut -c1-7) + 10000000)); $(BIN)/failover simulate --seeds $$first..$$((first + $(FRESH) - 1))

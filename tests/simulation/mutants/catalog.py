@@ -11,9 +11,20 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from failover.lab.simulation.fleet import DATABASE_SEEDS
+from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS
 
-from . import databases, health_and_execution, intended, members, moves, objects, pages, rules, timetable
+from . import (
+    databases,
+    drills,
+    health_and_execution,
+    intended,
+    members,
+    moves,
+    objects,
+    pages,
+    rules,
+    timetable,
+)
 from .health_and_execution import Patch
 
 
@@ -27,6 +38,8 @@ class Mutant:
     patches: Callable[[], list[Patch]]
     faults: tuple[str, ...] = ()
     database: bool = False
+    first: int = 1
+    """No earlier seed can show it."""
 
     @contextmanager
     def alive(self) -> Iterator[None]:
@@ -168,6 +181,7 @@ MUTANTS = (
     Mutant(name="fences-by-a-demotion", about="makes an old writer a copy, which erases its last writes", caught_by=("I52",), patches=databases.fences_by_a_demotion, faults=("writers-region-cut-off", "person-answers-pages"), database=True),
     Mutant(name="resumes-without-suspending", about="resumes a CronJob while it is due elsewhere", caught_by=("I53",), patches=objects.resumes_without_suspending, faults=("drain-by-hand", "field-edited")),
     Mutant(name="leaves-the-cron-job", about="resumes no CronJob", caught_by=("I53",), patches=objects.leaves_the_cron_job, faults=("field-edited",)),
+    Mutant(name="drill-stays-away", about="ends a drill without its failback", caught_by=("I54",), patches=drills.stays_away, faults=("vantage-stuck",), first=DRILL_SEEDS.start),
     Mutant(name="never-acts", about="never acts, and gives no reason", caught_by=("liveness",), patches=health_and_execution.never_acts, faults=LOST),
     Mutant(name="hangs", about="starts runs and never continues them", caught_by=("liveness",), patches=health_and_execution.hangs, faults=LOST),
 )  # fmt: skip
@@ -190,7 +204,7 @@ def hunt(mutant: Mutant, *, first: int = 1, seeds: int = 500, by: str = "") -> C
     """Play seeds with the mutant until an oracle catches it. `by`: accept this invariant only."""
     from failover.lab.simulation.player import play, schedule_of
 
-    first = max(first, DATABASE_SEEDS.start) if mutant.database else first
+    first = max(first, DATABASE_SEEDS.start) if mutant.database else max(first, mutant.first)
     for seed in range(first, first + seeds):
         with mutant.alive():
             result = play(seed, schedule_of(seed, only=mutant.faults), until=(by,) if by else ())

@@ -8,6 +8,7 @@ from failover.lab.simulation.fleet import MAIN_WORKLOADS, STANDBY, ZONE
 from failover.lab.simulation.manifest_folder import SHOP
 from failover.lab.simulation.world import ANSWER_S, SimulatedWorld
 from failover.lab.twins.routed_name import RoutedName
+from failover.model.drills import DRILL_PREFIX
 from failover.model.journal import (
     IntentRecorded,
     PersonSaid,
@@ -212,6 +213,10 @@ class FailbackWhenStable(Oracle):
         for name in run.plan.sources:
             if 0 < self.world.outage_s(name) < self.world.policy.fleet.timing.evidence_max_age_s:
                 continue  # no verdict can tell yet, and clients move only behind ready replicas (I11)
+            if run.actor.startswith(DRILL_PREFIX):
+                serves = not self.world.outage_s(name) or self.misled_at > float("-inf")
+                self.must(serves, event.at, f"{run.id} of a drill goes home to {name}, which does not serve")
+                continue
             returning = {str(part.application) for part in run.plan.applications if not part.left_out}
             if not all(self.world.ready(name, ref) for ref in (*self.world.parts, MAIN_WORKLOADS[SHOP])):
                 returning.discard(SHOP)  # it cannot serve there before the failback has started its parts
