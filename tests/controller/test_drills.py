@@ -1,0 +1,184 @@
+"""Drills against the shipped controller in virtual time. Clusters, zone and database are the witnesses."""
+
+import asyncio
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from failover.execution.drills.fold import DrillRecord
+from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.policy import Mode, Policy
+from tests.support.database_fleet import (
+    CLUSTERS,
+    NORTH,
+    ORDERS,
+    PERSON,
+    SOUTH,
+    WEST,
+    DatabaseFleet,
+    database_policy,
+    play,
+)
+
+MONTHLY = Drill(name="monthly", domains=("region/north", "region/south"), how=How.REGION, hold_s=40.0)
+
+
+def drilled(*, beside: bool = False, shop: dict[str, Any] | None = None, **drill: Any) -> Policy:
+    policy = database_policy(beside=beside, shop=shop, rpo_s=5.0)
+    return replace(policy, drills=(replace(MONTHLY, **drill),))
+
+
+async def say(fleet: DatabaseFleet, verb: str, **more: Any) -> dict[str, Any]:
+    assert fleet.controller is not None
+    return await fleet.controller.command({**PERSON, "verb": verb, **more})
+
+
+def records(fleet: DatabaseFleet) -> tuple[DrillRecord, ...]:
+    return fleet.controller.context.journal.drills.drills if fleet.controller else ()
+
+
+async def held_away(fleet: DatabaseFleet) -> None:
+    assert (answer := await say(fleet, "drill-run"))["outcome"] is None, answer
+    await fleet.until(lambda: records(fleet)[-1].measured, seconds=120, step=0.5)
+
+
+async def end(fleet: DatabaseFleet) -> tuple[DrillOutcome, str]:
+    await fleet.until(
+        lambda: records(fleet) and all(one.ended for one in records(fleet)), seconds=400, step=0.5
+    )
+    ended = max(records(fleet), key=lambda one: one.last_entry).ended
+    assert ended is not None
+    return ended.outcome, ended.sentence
+
+
+def is_home(fleet: DatabaseFleet) -> bool:
+    return (fleet.wanted(), fleet.published()) == ([2, 2, 2], list(CLUSTERS))
+
+
+def test_a_region_goes_away_and_comes_back_and_the_next_has_its_turn() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await held_away(fleet)
+        assert (fleet.wanted(), fleet.published(), fleet.orders.writers()) == (
+            [0, 3, 3],
+            [SOUTH, WEST],
+            [NORTH],
+        )
+        second = await say(fleet, "drill-run")
+        assert second["outcome"] == "refused"
+        assert "is under way" in second["sentence"]
+        assert not fleet.pages()
+        assert await end(fleet) == (
+            DrillOutcome.PASSED,
+            "region/north was drained and brought back, and no request failed",
+        )
+        assert is_home(fleet)
+        first = records(fleet)[0]
+        assert first.began.stays == ("database orders stayed in north-1",)
+        assert first.measured is not None
+        assert first.measured.recoveries[0].kept
+        assert (await say(fleet, "drill-plan"))["domain"] == "region/south"
+
+    play(story, drilled(shop={"mode": Mode.RECOMMEND, "rto_s": 180.0}))
+
+
+def test_a_broken_promise_fails_it_by_the_predicted_detection() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await held_away(fleet)
+        outcome, sentence = await end(fleet)
+        assert outcome is DrillOutcome.FAILED
+        assert "of predicted detection, and promises 5 s" in sentence
+        assert is_home(fleet)
+
+    play(story, drilled(shop={"rto_s": 5.0}))
+
+
+def test_a_named_database_is_switched_and_loses_nothing() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await held_away(fleet)
+        assert (fleet.orders.writers(), fleet.published()) == ([SOUTH], [SOUTH])
+        assert (await end(fleet))[0] is DrillOutcome.PASSED
+        assert (fleet.orders.writers(), fleet.published(), fleet.orders.lost(NORTH)) == ([NORTH], [NORTH], [])
+        assert [one.kept for one in records(fleet)[0].began.lags] == [True]
+
+    play(story, drilled(beside=True, databases=(ORDERS,), shop={"mode": Mode.RECOMMEND}))
+
+
+def test_a_pause_refuses_one_and_holds_one_that_was_stopped() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await say(fleet, "pause", reason="busy")
+        assert "paused" in (await say(fleet, "drill-run"))["sentence"]
+        assert not fleet.runs()
+        await say(fleet, "resume")
+        await held_away(fleet)
+        await say(fleet, "pause", reason="busy")
+        await say(fleet, "drill-stop", reason="enough")
+        await fleet.clock.sleep(150)
+        assert fleet.wanted() == [0, 3, 3]
+        assert not fleet.pages()
+        await say(fleet, "resume")
+        assert await end(fleet) == (DrillOutcome.STOPPED, "ada@desk stopped it: enough")
+        assert is_home(fleet)
+
+    play(story, drilled())
+
+
+@pytest.mark.parametrize("after_s", [0.2, 6.0, 30.0, 62.0])
+def test_the_next_leader_brings_it_home(after_s: float) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await say(fleet, "drill-run")
+        await fleet.clock.sleep(after_s)
+        await fleet.crash()
+        await fleet.clock.sleep(20)
+        await fleet.start()
+        assert (await end(fleet))[0] is DrillOutcome.PASSED
+        assert is_home(fleet)
+
+    play(story, drilled())
+
+
+def test_a_real_loss_comes_first_and_is_measured() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        assert fleet.controller is not None
+        await held_away(fleet)
+        fleet.kill(WEST)
+        assert (await end(fleet))[0] is DrillOutcome.STOPPED
+        history = fleet.controller.context.journal
+        await fleet.until(lambda: history.drills.incidents, seconds=120, step=0.5)
+        assert (fleet.wanted()[:2], fleet.published()) == ([3, 3], [NORTH, SOUTH])
+        assert history.drills.incidents[0].recoveries[0].kept
+
+    play(story, drilled(shop={"rto_s": 180.0}))
+
+
+def test_it_stays_away_from_a_region_that_has_died_and_pages() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await say(fleet, "drill-run", domain="south")
+        await fleet.until(lambda: records(fleet)[-1].measured, seconds=120, step=0.5)
+        fleet.kill(SOUTH)
+        outcome, sentence = await end(fleet)
+        assert outcome is DrillOutcome.FAILED
+        assert "region/south stays away" in sentence
+        assert fleet.published() == [NORTH, WEST]
+        assert "drill-away" in fleet.pages()
+
+    play(story, drilled())
+
+
+def test_the_calendar_starts_it_and_journals_one_that_nobody_could_start() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        assert fleet.controller is not None
+        calendar = asyncio.ensure_future(fleet.controller.calendar.run())
+        await fleet.until(lambda: records(fleet), seconds=130, step=0.5)
+        assert (await end(fleet))[0] is DrillOutcome.PASSED
+        assert not fleet.runs()
+        calendar.cancel()
+        await fleet.crash()
+        await fleet.clock.sleep(130)
+        await fleet.start()
+        calendar = asyncio.ensure_future(fleet.controller.calendar.run())
+        await fleet.until(lambda: len(records(fleet)) == 2, seconds=10)
+        assert (await end(fleet))[0] is DrillOutcome.MISSED
+        calendar.cancel()
+
+    play(story, drilled(how=How.PLAN, cron="*/2 * * * *"))
