@@ -141,7 +141,7 @@ def test_a_real_loss_comes_first_and_is_measured() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         assert fleet.controller is not None
         await held_away(fleet)
-        fleet.kill(WEST)
+        fleet.kill_cluster(WEST)
         assert (await end(fleet))[0] is DrillOutcome.STOPPED
         history = fleet.controller.context.journal
         await fleet.until(lambda: history.drills.incidents, seconds=120, step=0.5)
@@ -170,7 +170,8 @@ def test_the_calendar_starts_it_and_journals_one_that_nobody_could_start() -> No
         assert fleet.controller is not None
         calendar = asyncio.ensure_future(fleet.controller.calendar.run())
         await fleet.until(lambda: records(fleet), seconds=130, step=0.5)
-        assert (await end(fleet))[0] is DrillOutcome.PASSED
+        outcome, sentence = await end(fleet)
+        assert outcome is DrillOutcome.PASSED, sentence
         assert not fleet.runs()
         calendar.cancel()
         await fleet.crash()
@@ -182,3 +183,16 @@ def test_the_calendar_starts_it_and_journals_one_that_nobody_could_start() -> No
         calendar.cancel()
 
     play(story, drilled(how=How.PLAN, cron="*/2 * * * *"))
+
+
+def test_a_target_that_only_clients_find_broken_stops_it() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await held_away(fleet)
+        fleet.break_for_clients("shop", SOUTH)
+        outcome, sentence = await end(fleet)
+        assert outcome is DrillOutcome.STOPPED
+        assert "requests for shop by name failed" in sentence
+        assert is_home(fleet)
+        assert (await say(fleet, "drill-run"))["outcome"] == "refused"
+
+    play(story, drilled())

@@ -39,6 +39,11 @@ def virtual_pace(timing: Timing) -> Pace:
 
 
 @dataclass(slots=True)
+async def no_problems() -> str:
+    """The live check opens real clusters."""
+    return ""
+
+
 class Log:
     """Every telemetry event, as text with its (virtual) time: the log that the same seed repeats."""
 
@@ -206,7 +211,9 @@ class TwinFleet:
             random=self.random,
         )
         self.controller = assemble(
-            ports, self.policy, Host(source=TwinSource(), pace=self._pace, vantage=vantage)
+            ports,
+            self.policy,
+            Host(source=TwinSource(), pace=self._pace, vantage=vantage, validate=no_problems),
         )
         self._task = asyncio.ensure_future(self.controller.run())
         return self.controller

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.drills import is_under_way
-from failover.lab.simulation.faults import FAULTS
+from failover.lab.simulation.faults.registry import FAULTS
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.drills import DRILL_PREFIX, DrillBegan, DrillEnded, DrillOutcome
 from failover.model.journal import RunOpened
