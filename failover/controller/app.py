@@ -37,6 +37,7 @@ from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.databases import database_rows
 from failover.controller.status.differences import Comparison
 from failover.controller.status.document import build_status
+from failover.controller.status.drills import drills_row
 from failover.controller.status.outlook import Outlook
 from failover.controller.status.unserved import Unserved
 from failover.controller.watches.blind_causes import Cause
@@ -343,6 +344,8 @@ class Controller:
         )
         if self.policy.databases:
             found["databases"] = database_rows(self.context)
+        if (drills := drills_row(self.context)) is not None:
+            found["drills"] = drills
         if self.ports.shared_store is not None:
             found["controllers"], found["members"] = self.peers.rows(), to_plain(self.standby.members)
         if self.fence_sweep is not None:

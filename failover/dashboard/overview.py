@@ -5,12 +5,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from failover.model.text import capitalised, counted, some
+from failover.status import drill_texts as drill_texts
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.database_rows import Database
 from failover.status.database_texts import role_text as role_text
 from failover.status.database_texts import safe_until_text as safe_until_text
 from failover.status.document import Application, Cluster, Details, Run, Status
+from failover.status.drill_rows import Promise
 from failover.status.headline import headline_of
 from failover.status.off_target import intended_beside_ready as intended_beside_ready
 from failover.status.offers import untold
@@ -27,6 +29,7 @@ _SENTENCE_ENDS = re.compile(r"(?<=\.) (?!(?:A|AAAA|CNAME)\b)")
 _NO_NAMES = (
     "region",
     "cluster",
+    "drill",
     "all",
     "clients",
     "automation",
@@ -82,6 +85,12 @@ def dead_in(application: Application) -> list[str]:
 def databases(status: Status) -> list[Database]:
     """Those with trouble come first."""
     return sorted(status.get("databases", ()), key=lambda one: not one["findings"])
+
+
+def promises(status: Status) -> list[Promise]:
+    """Broken ones come first."""
+    found = status["drills"]["promises"] if "drills" in status else []
+    return sorted(found, key=lambda one: not drill_texts.is_broken(one))
 
 
 def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.model.notifier import Event, Notifier
-from failover.paging.topics import Topic
+from failover.paging.topics import NEWS, Topic
 
 GIVE_UP_AFTER = timedelta(hours=24)
 """From the end of a thread."""
@@ -110,10 +110,11 @@ def _in_order(threads: Collection[Thread]) -> tuple[Thread, ...]:
 
 
 def wants(notifier: Notifier, topic: Topic) -> bool:
-    """Whether a topic passes the notifier's filters. No notifier is told of its own trouble."""
+    """Whether a topic passes the notifier's filters. No notifier is told of its own trouble. News go to all that take warnings."""
     concerned = not notifier.applications or not set(notifier.applications).isdisjoint(topic.applications)
     own = topic.code.startswith("notifier") and topic.subject == notifier.name
-    return concerned and not own and topic.severity in notifier.severities
+    severities = {topic.severity, "warn"} if topic.code in NEWS else {topic.severity}
+    return concerned and not own and not severities.isdisjoint(notifier.severities)
 
 
 def note_calm(outbox: Outbox, holding: Collection[str], gone: Collection[str], now: datetime) -> Outbox:
@@ -217,10 +218,10 @@ def after_breaking_off(outbox: Outbox, sent: Thread, notifier: str) -> Outbox:
 
 
 def passed_on(outbox: Outbox, notifier: Notifier, only: Thread | None = None) -> Outbox:
-    """Gives the threads that a notifier has not taken to its `otherwise` as well."""
+    """Gives the threads that a notifier has not taken to its `otherwise` as well. News are not passed on: that may be a pager."""
     for thread in outbox.threads if notifier.otherwise else ():
         own = thread.at(notifier.name)
-        chosen = only is None or only.id == thread.id
+        chosen = (only is None or only.id == thread.id) and thread.topic.code not in NEWS
         if chosen and own is not None and not own.fired and thread.at(notifier.otherwise) is None:
             further = Delivery(notifier=notifier.otherwise, instead_of=notifier.name)
             outbox = outbox.with_thread(thread.with_delivery(further))

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from failover.model.drills import DrillOutcome, How
 from failover.model.store_member import LEFT_BEHIND
 from failover.model.text import capitalised, one_line, some
 from failover.status.condition import Condition, Severity, Shown
@@ -40,8 +41,12 @@ OF_RESTARTS = frozenset(
 )
 """Each restart of a controller causes these. Unless they page, they are sent only after `RESTART_S`."""
 RESTART_S = 300.0
-NEVER_SENT = frozenset({"moving", "leader.lost"})
-"""The incident tells of the first. The second is over once its controller acts again, and `no-controller` if none does."""
+NEVER_SENT = frozenset({"moving", "leader.lost", "drill", "drill-failed"})
+"""The incident tells of the first. The second is over once its controller acts again, and `no-controller` if none does.
+
+The news of a drill tells of the others."""
+NEWS = frozenset({"drill-began", "drill-ended"})
+"""These tell of an event. Their thread stays open while the status lists the drill, so that no leader tells it again."""
 NEED_AFTER_S, MINOR_AFTER_S, UNCONFIRMED_AFTER_S = 10.0, 15.0, 90.0
 OVER_AFTER_S = 20.0
 """A condition that returns sooner goes on under its open key."""
@@ -109,7 +114,43 @@ def topics_of(
         if one.code in NEEDS and one.key not in holding and one.regions
         if incidents.issuperset(one.regions) and lost.isdisjoint(one.regions)
     ]
-    return [*found, *_bounded(others, {one.key for one in opened})]
+    return [*found, *_bounded(others, {one.key for one in opened}), *_news_of_drills(status)]
+
+
+def _news_of_drills(status: Status) -> Iterator[Topic]:
+    """The start and the end of each drill. A person whose drill was refused has read that already."""
+    if (drills := status.get("drills")) is None:
+        return
+    for one in (*drills["recent"], *filter(None, [drills["under_way"]])):
+        outcome, what = one["outcome"], f"Drill {one['name']} of {one['domain']}"
+        played = outcome is None or DrillOutcome(outcome).played
+        began = Topic(
+            key=f"drill/{one['id']}/began",
+            code="drill-began",
+            subject=one["name"],
+            severity=Severity.INFO.value,
+            title=f"{what} has begun",
+            since=one["began_at"],
+            details=(
+                f"{one['actor']} started it. This is no outage: it moves clients away, and back by itself.",
+            ),
+            commands=("failover status", "failover drill stop"),
+            applications=tuple(one["applications"]),
+            runbook="drill",
+        )
+        if played and one["how"] != How.PLAN:
+            yield began
+        if outcome is not None and (played or one["actor"].startswith("schedule/")):
+            yield replace(
+                began,
+                key=f"drill/{one['id']}/ended",
+                code="drill-ended",
+                severity=(Severity.INFO if outcome == DrillOutcome.PASSED else Severity.WARN).value,
+                title=f"{what} {'' if outcome in ('passed', 'failed') else 'was '}{outcome}",
+                since=one["ended_at"],
+                details=(one_line(f"Reason: {one['sentence']}.", SENTENCE_MAX),),
+                commands=(f"failover drill report {one['id']}",),
+            )
 
 
 def waning(topic: Topic) -> Topic:

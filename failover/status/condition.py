@@ -160,6 +160,11 @@ KINDS = {
     **dict.fromkeys(("zone", "still-answered", "no-names"), Kind("dns-refuses")),
     "name-server": Kind("dns-refuses", "dns.server", present=False),
     "promise": Kind("not-enough-room", "survivability", present=False),
+    **dict.fromkeys(("drill", "drill-away"), Kind("drill")),
+    **dict.fromkeys(
+        ("drill-failed", "drill-unplayed", "promise-missed", "promise-too-short"),
+        Kind("drill", present=False),
+    ),
     "schedule": Kind("planned-drain", "schedule.finished", present=False),
     **{code: Kind(runbook, code, present=False) for code, runbook in NOTICES.items()},
 }

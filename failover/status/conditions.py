@@ -7,6 +7,7 @@ from failover.status import of_applications, of_automation, of_controllers, of_f
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.of_databases import of_databases
+from failover.status.of_drills import of_drills, without_drill_echoes
 from failover.status.outages import domains_of, outages
 
 SEVERITIES = tuple(Severity)
@@ -23,6 +24,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_members.of_store(status, now),
         *of_outages.of_losses(status, found, now),
         *of_databases(status),
+        *of_drills(status),
         *of_automation.of_runs(status, now),
         *of_outages.of_refusals(status, found),
         *of_fleet.of_verdicts(status),
@@ -44,7 +46,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_automation.of_notices(status),
     ):
         merged[one.key] = _together(merged[one.key], one) if one.key in merged else one
-    return list(_without_echoes(status, merged))
+    return list(without_drill_echoes(status, _without_echoes(status, merged)))
 
 
 def _without_echoes(status: Status, merged: Mapping[tuple[str, str], Condition]) -> Iterator[Condition]:

@@ -6,6 +6,7 @@ A status of an earlier release lacks the keys that are `NotRequired`.
 from typing import Any, NotRequired, TypedDict
 
 from failover.status.database_rows import Database
+from failover.status.drill_rows import Drills
 
 Details = dict[str, Any]
 """A part that is only shown, and on which no condition depends."""
@@ -420,6 +421,7 @@ class Status(TypedDict):
     clusters: list[Cluster]
     applications: list[Application]
     databases: NotRequired[list[Database]]
+    drills: NotRequired[Drills]
     differences: NotRequired[list[Difference]]
     moves: NotRequired[list[Move]]
     owed: NotRequired[list[Owed]]

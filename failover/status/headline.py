@@ -21,7 +21,13 @@ MOVES_NAMED = 2
 
 
 def headline_of(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
-    """(OUTAGE, WARNING, PAUSED, RUNNING, STARTING or OK; the sentence that follows it)."""
+    """(OUTAGE, WARNING, PAUSED, RUNNING, STARTING or OK; the sentence that follows it). It always names a drill under way."""
+    word, sentence = _worst(status, conditions)
+    drill = next((one.summary for one in conditions if one.code == "drill"), "")
+    return word, sentence if drill in sentence else f"{sentence} {capitalised(drill)}."
+
+
+def _worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
     ranked = sorted((one for one in conditions if one.rank is not Rank.NONE), key=lambda one: one.rank)
     rank = ranked[0].rank if ranked else Rank.NONE
     word, moved = WORDS.get(rank, "WARNING"), _moved([one for one in ranked if one.rank is Rank.MOVED])

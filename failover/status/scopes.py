@@ -16,6 +16,8 @@ OF_NO_PLACE = (
     "notifier",
     "schedule",
     "promise",
+    "drill-failed",
+    "drill-unplayed",
     "controller-",
 )
 """Codes that begin so have a subject that may be named like a cluster, and is none."""

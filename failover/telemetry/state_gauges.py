@@ -1,8 +1,33 @@
-"""Gauges of the present: conditions, verdicts, replicas, databases, and whether a controller acts."""
+"""Gauges of the present: conditions, verdicts, replicas, databases, drills, and whether a controller acts."""
 
 from prometheus_client import CollectorRegistry, Gauge
 
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
+
+OF_DRILLS = {
+    "drill_success": (
+        "drill_last_success_timestamp_seconds",
+        "When it last passed; 0 if not within a year",
+        "drill",
+    ),
+    "drill_outcome": ("drill_last_outcome", "1 for the outcome of the last one", "drill", "outcome"),
+    "rto_promised": ("rto_promised_seconds", "The promised time of recovery", "application"),
+    "rto_measured": ("rto_measured_seconds", "The last measured time of recovery", "application", "source"),
+    "rto_predicted": (
+        "rto_predicted_seconds",
+        "The detection that the measured time lacks",
+        "application",
+        "source",
+    ),
+    "rpo_promised": ("rpo_promised_seconds", "How far a copy may be behind", "database"),
+    "rpo_measured": (
+        "rpo_measured_seconds",
+        "How far the copy was behind when it took over",
+        "database",
+        "source",
+    ),
+}
+"""By the key of the figure: name, help and labels."""
 
 
 class StateGauges:
@@ -36,6 +61,7 @@ class StateGauges:
                 "database",
                 "member",
             ),
+            **{key: gauge(*words) for key, words in OF_DRILLS.items()},
         }
         self._severities: dict[tuple[str, str], str] = {}
         self._figures: dict[str, str] = {}
@@ -68,5 +94,5 @@ class StateGauges:
                     self._labelled[what].labels(*name.split("/"))
                     if what in self._labelled
                     else self._flags[what]
-                ).set(int(value))
+                ).set(float(value))
         self._figures = figures

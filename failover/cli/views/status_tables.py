@@ -12,6 +12,7 @@ from failover.cli.views.ages import age
 from failover.model.records import label_of
 from failover.model.text import without_name
 from failover.model.user import User
+from failover.status import drill_texts
 from failover.status.condition import Condition, Rank, Shown
 from failover.status.conditions import conditions_of
 from failover.status.document import Cluster, Run, Schedule, Status
@@ -301,11 +302,41 @@ def _others(status: Status, *, wide: bool) -> list[Table]:
         if runs
         else []
     )
+    found += _drills(status)
     if wide:
         found += [_vantages(status), _zones(status)]
         found += [_schedules(status)] if status["schedules"] else []
         found += [_notifiers(status)] if status.get("notifiers") else []
     return found
+
+
+def _drills(status: Status) -> list[Table]:
+    """A low screen leaves them out: a note tells of each problem."""
+    if (drills := status.get("drills")) is None:
+        return []
+    now = clock.now()
+    played = [
+        [
+            one["name"],
+            drill_texts.next_text(one),
+            drill_texts.success_text(one, now),
+            drill_texts.last_text(one, now),
+        ]
+        for one in drills["schedule"]
+    ]
+    promised = [
+        [
+            one["name"],
+            drill_texts.promised_text(one),
+            *(drill_texts.measured_text(one, by) for by in ("drill", "incident")),
+        ]
+        for one in drills["promises"]
+    ]
+    tables = (
+        Table(headings=["DRILL", "NEXT", "LAST SUCCESS", "LAST"], rows=played, spare=True),
+        Table(headings=["RECOVERY OF", "PROMISED", "LAST DRILL", "LAST INCIDENT"], rows=promised, spare=True),
+    )
+    return [one for one in tables if one.rows]
 
 
 def run_table(runs: Sequence[Run], *, notes: bool = True) -> Table:

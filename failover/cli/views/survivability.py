@@ -83,6 +83,9 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     for item in found.get("idle", ()):
         promise = ", so its promise to survive a loss means nothing" if item["promised"] else ""
         render.paragraph(f"! {item['application']}: {workload(item['workload'])} runs in no cluster{promise}")
+    for item in found.get("rto", ()):
+        if wide or not item["holds"] or item["pods_s"] is None:
+            render.paragraph("! " * (not item["holds"]) + item["sentence"])
     if found["holds"]:
         all_well = all(item["survives"] for item in found["outcomes"])
         render.line(

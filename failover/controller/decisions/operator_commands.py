@@ -55,6 +55,7 @@ from failover.controller.runs.runner import Runner
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import require_secrets
+from failover.controller.status.allowances import allowances
 from failover.controller.status.run_rows import outcome_row
 from failover.controller.status.survivability import survivability_row
 from failover.controller.watches.object_watch import read_target_objects
@@ -156,7 +157,7 @@ class Commands:
         asked = [find_domain(self._context.policy.fleet, text) for text in request.domains]
         judgement = await self._judgement()
         found = await self._context.survivability(asked, pairs=request.pairs, judgement=judgement)
-        return survivability_row(found)
+        return survivability_row(found, allowances(self._context))
 
     async def leave(self, request: api.Leaving, caller: Caller) -> api.Data:
         """Whether a cluster may leave the fleet. Changes nothing."""

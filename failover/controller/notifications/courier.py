@@ -13,7 +13,7 @@ from failover.model.ports import Sender
 from failover.model.time import doubling_s
 from failover.paging.messages import REPEAT_S, heartbeat_of, linking, message_of
 from failover.paging.outbox import Thread, after_attempt, after_breaking_off, passed_on, waiting
-from failover.paging.topics import Topic, waning
+from failover.paging.topics import NEWS, Topic, waning
 from failover.supervision import start_task
 
 BACK_OFF_MAX_S = 30.0
@@ -21,6 +21,8 @@ REFUSED_AGAIN_S = 300.0
 """A message that was refused for good is offered again while its matter lasts: somebody may have mended the receiver."""
 OTHERWISE_AFTER_S = 30.0
 CHECK_EVERY_S = 10.0
+KEEP_NOTHING_OPEN = (NotifierType.SLACK, NotifierType.APPRISE)
+"""People read these, and need no resolution of news."""
 HEARTBEAT = ("", None, Event.HEARTBEAT)
 
 
@@ -64,6 +66,7 @@ class Courier:
             self._checked_at, self._checking = now.mono, start_task(self._check, report)
         if not _is_over(self._sending) or now.mono < self._throttled_until:
             return
+        self._skip_resolutions_of_news()
         jobs = {(*thread.id, event): (thread, event) for thread, event in self._jobs()}
         self._attempts = {key: one for key, one in self._attempts.items() if key in jobs or key == HEARTBEAT}
         attempts, fleet = self._attempts, linking(self._context.policy.fleet, self._context.dashboard_url)
@@ -79,6 +82,14 @@ class Courier:
         elif beats and self.notifier.heartbeat_s and attempts.get(HEARTBEAT, Attempts()).due <= now.mono:
             message = heartbeat_of(self.notifier, fleet, now.wall)
             self._sending = start_task(partial(self._send, HEARTBEAT, message, None), report)
+
+    def _skip_resolutions_of_news(self) -> None:
+        name = self.notifier.name
+        for thread, event in (
+            waiting(self._kept.outbox, name) if self.notifier.type in KEEP_NOTHING_OPEN else ()
+        ):
+            if event is Event.RESOLVED and thread.topic.code in NEWS:
+                self._kept.outbox = after_attempt(self._kept.outbox, thread, name, event)
 
     def _jobs(self) -> Iterator[tuple[Thread, Event]]:
         outbox = self._kept.outbox

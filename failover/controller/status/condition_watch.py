@@ -8,6 +8,7 @@ from failover.status.condition import NOTICES, UNSEEN, Condition, Severity
 from failover.status.conditions import conditions_of
 from failover.status.database_rows import Database
 from failover.status.document import Status
+from failover.status.drill_rows import Drills
 from failover.status.times import seconds_of
 
 AGAIN_S = 60.0
@@ -118,12 +119,29 @@ class ConditionWatch:
                 for one in (status.get("databases", ()) if acting else ())
                 for figure in _of_database(one)
             ),
+            *(_of_drills(status["drills"]) if acting and "drills" in status else ()),
         )
         if figures != self._figures:
             self._figures = figures
             self._context.ports.telemetry.emit(
                 TelemetryEvent(name=FIGURES, at=self._context.now().wall, sentence="", fields=figures)
             )
+
+
+def _of_drills(drills: Drills) -> Iterator[tuple[str, str]]:
+    """A drill that has never passed has the time 0, so that a rule about its age fires. An unknown time has no figure."""
+    for drill in drills["schedule"]:
+        yield f"drill_success:{drill['name']}", str(int(seconds_of(drill["last_success_at"])))
+        if drill["last"] is not None:
+            yield f"drill_outcome:{drill['name']}/{drill['last']['outcome']}", "1"
+    for promise in drills["promises"]:
+        kind, name = promise["kind"], promise["name"]
+        if promise["promised_s"] is not None:
+            yield f"{kind}_promised:{name}", str(promise["promised_s"])
+        for one in (one for one in promise["measured"] if one["seconds"] is not None):
+            yield f"{kind}_measured:{name}/{one['source']}", str(one["seconds"])
+            if kind == "rto":
+                yield f"rto_predicted:{name}/{one['source']}", str(one["predicted_s"])
 
 
 def _of_database(database: Database) -> Iterator[tuple[str, str]]:

@@ -10,6 +10,7 @@ from failover.model.telemetry import TelemetryEvent
 from failover.planner import Survivability
 from failover.planner.survival import LossOutcome
 from failover.planner.witnesses import needed_vantages, unseen_losses
+from failover.status.drill_rows import Allowance
 
 SURVIVES = "survivability"
 """Name of the event that metrics are made from; `domains`, `broken` and the least headroom travel in its fields."""
@@ -19,11 +20,11 @@ PROMISES_TOLD = 5
 DOMAINS_TOLD = 8
 
 
-def survivability_row(found: Survivability) -> dict[str, Any]:
+def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> dict[str, Any]:
     """Plain data: an outcome a loss, the promises that are broken or cannot be shown to hold, and what is unknown.
 
     `unseen_losses`: sentences about regions whose loss too few vantages would see; `needed_vantages`: about those that no
-    vantage may be away for. `idle`: workloads that run in no cluster.
+    vantage may be away for. `idle`: workloads that run in no cluster. `rto`: only where one is promised.
     """
     return {
         "outcomes": [_outcome(item) for item in found.outcomes],
@@ -33,7 +34,9 @@ def survivability_row(found: Survivability) -> dict[str, Any]:
         "unseen_losses": list(unseen_losses(found.witnesses)),
         "needed_vantages": list(needed_vantages(found.witnesses)),
         "idle": [to_plain(item) for item in found.idle],
+        **({"rto": list(rto)} if rto else {}),
         "holds": not found.broken
+        and all(item["holds"] for item in rto)
         and not found.unshown
         and all(item.enough for item in found.witnesses)
         and not any(item.promised for item in found.idle),

@@ -1,0 +1,147 @@
+"""The key `drills` of the status, from the policy and the journal's fold of drills."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from itertools import takewhile
+
+from failover.controller.state.context import Context
+from failover.controller.status.allowances import allowances
+from failover.execution.drills.ending import broken_promises
+from failover.execution.drills.fold import DrillHistory, DrillRecord
+from failover.execution.drills.turns import next_domain
+from failover.model.codec import to_plain
+from failover.model.drills import Drill, DrillOutcome, IncidentMeasured, Lag, Recovery
+from failover.policy.cron import CronError, first_due
+from failover.status import drill_rows as rows
+
+RECENT, RECENT_MAX = timedelta(hours=1), 20
+"""So long a leader can still tell people of a drill's end."""
+Promised = dict[tuple[str, str], float | None]
+"""By (`rto`, application) and (`rpo`, database)."""
+
+
+def drills_row(context: Context) -> rows.Drills | None:
+    """None for a fleet without drills and promised times."""
+    policy, history, now = context.policy, context.journal.drills, context.now().wall
+    promised: Promised = {("rto", one.name): one.rto_s for one in policy.applications}
+    promised |= {("rpo", one.name): one.rpo_s for one in policy.databases}
+    away, under_way = {one.run for one in context.history.displacements}, history.under_way
+    stranded = [
+        one for one in history.drills if one.ended and not one.ended.home and away & set(one.ended.runs)
+    ]
+    recent = [one for one in history.drills[-RECENT_MAX:] if one.ended_at and now - one.ended_at < RECENT]
+    if not (policy.drills or under_way or stranded or recent or any(promised.values())):
+        return None
+    return {
+        "schedule": [_drill(one, history, now) for one in policy.drills],
+        "under_way": _played(under_way, context.drill_doing) if under_way else None,
+        "holds_away": _holds_away(context, under_way) if under_way else "",
+        "stranded": [_played(one) for one in stranded],
+        "recent": [_played(one) for one in recent],
+        "promises": list(_promises(promised, history)),
+        "incident": _incident(history.incidents[-1], promised) if history.incidents else None,
+        "too_short": [one for one in allowances(context) if not one["holds"]],
+    }
+
+
+def _holds_away(context: Context, record: DrillRecord) -> str:
+    own = {run.id for run in context.runs.values() if run.actor == record.actor_of_runs}
+    others = {str(one.domain) for one in context.history.displacements if one.run not in own}
+    return "" if record.began.domain in others else record.began.domain
+
+
+def _played(record: DrillRecord, doing: str = "") -> rows.Played:
+    began = record.began
+    return {
+        "id": record.id,
+        "name": began.drill.name,
+        "domain": began.domain,
+        "how": began.drill.how.value,
+        "actor": began.actor,
+        "applications": [one for one in began.moves or began.drill.applications if "/" not in one],
+        "began_at": to_plain(record.began_at),
+        "ended_at": to_plain(record.ended_at),
+        "outcome": record.ended.outcome.value if record.ended else None,
+        "sentence": record.ended.sentence if record.ended else doing,
+    }
+
+
+def _drill(drill: Drill, history: DrillHistory, now: datetime) -> rows.Drill:
+    ended = [one for one in reversed(history.of(drill.name)) if one.ended is not None]
+    unplayed = len(list(takewhile(lambda one: not (one.outcome and one.outcome.played), ended)))
+    passed = (one.ended_at for one in ended if one.outcome is DrillOutcome.PASSED)
+    return {
+        "name": drill.name,
+        "how": drill.how.value,
+        "suspended": drill.suspended,
+        "next": to_plain(_due(drill, now)),
+        "next_domain": next_domain(drill, history),
+        "last": _played(ended[0]) if ended else None,
+        "last_played": _played(ended[unplayed]) if ended[unplayed:] else None,
+        "last_success_at": to_plain(next(passed, None)),
+        "unplayed": unplayed,
+    }
+
+
+def _due(drill: Drill, now: datetime) -> datetime | None:
+    try:
+        due = first_due(drill.cron, drill.timezone, now) if drill.cron and not drill.suspended else None
+    except CronError:  # the calendar tells of it
+        return None
+    return due.astimezone(UTC) if due else None
+
+
+def _key(one: Recovery | Lag) -> tuple[str, str]:
+    return ("rto", one.application) if isinstance(one, Recovery) else ("rpo", one.database)
+
+
+def _as_promised(one: Recovery | Lag, promised: Promised) -> Recovery | Lag:
+    seconds = promised.get(_key(one))
+    return replace(one, rto_s=seconds) if isinstance(one, Recovery) else replace(one, rpo_s=seconds)
+
+
+def _promises(promised: Promised, history: DrillHistory) -> Iterator[rows.Promise]:
+    latest: dict[tuple[str, str], dict[str, tuple[str, datetime, Recovery | Lag]]] = {}
+    sources: list[tuple[str, str, datetime, tuple[Recovery | Lag, ...]]] = [
+        ("drill", one.id, one.began_at, (*one.measured.recoveries, *one.began.lags))
+        for one in history.drills
+        if one.measured is not None
+    ]
+    sources += [
+        ("incident", one.run, one.began_at, (*one.recoveries, *one.lags)) for one in history.incidents
+    ]
+    for source, of, at, values in sources:
+        for value in values:
+            latest.setdefault(_key(value), {})[source] = (of, at, value)
+    for key in (key for key, seconds in promised.items() if seconds is not None or key in latest):
+        measured: list[rows.Measurement] = [
+            {
+                "source": source,
+                "of": of,
+                "at": to_plain(at),
+                "seconds": value.seconds,
+                "predicted_s": value.predicted_s if isinstance(value, Recovery) else 0.0,
+                "at_most": isinstance(value, Recovery) and value.at_most,
+                "kept": _as_promised(value, promised).kept,
+            }
+            for source, (of, at, value) in latest.get(key, {}).items()
+        ]
+        yield {"kind": key[0], "name": key[1], "promised_s": promised[key], "measured": measured}
+
+
+def _incident(incident: IncidentMeasured, promised: Promised) -> rows.Incident:
+    """A promise that the policy has relaxed or dropped since then counts no more."""
+
+    def broke(one: Recovery | Lag) -> bool:
+        return one.kept is False and _as_promised(one, promised).kept is False
+
+    broken = broken_promises(
+        [one for one in incident.recoveries if broke(one)], [one for one in incident.lags if broke(one)]
+    )
+    return {
+        "run": incident.run,
+        "domain": incident.domain,
+        "began_at": to_plain(incident.began_at),
+        "broken": list(broken),
+    }

@@ -1,0 +1,37 @@
+"""The words about drills and promised times that `failover status` and the live page share."""
+
+from failover.status.drill_rows import Drill, Promise
+from failover.status.times import ago
+
+
+def next_text(drill: Drill) -> str:
+    due = f"{drill['next'][:16].replace('T', ' ')} UTC" if drill["next"] else "by hand"
+    return f"{drill['next_domain']}, {'suspended' if drill['suspended'] else due}"
+
+
+def last_text(drill: Drill, now: float) -> str:
+    last = drill["last"]
+    return f"{last['outcome']} {ago(last['ended_at'], now)} ago: {last['sentence']}" if last else "-"
+
+
+def success_text(drill: Drill, now: float) -> str:
+    return f"{ago(drill['last_success_at'], now)} ago" if drill["last_success_at"] else "none"
+
+
+def promised_text(promise: Promise) -> str:
+    return "-" if promise["promised_s"] is None else f"{promise['kind']} {promise['promised_s']:g} s"
+
+
+def measured_text(promise: Promise, source: str) -> str:
+    """`41 s + 12 s predicted`; "-" if that source has not measured it."""
+    one = next((one for one in promise["measured"] if one["source"] == source), None)
+    if one is None or one["seconds"] is None:
+        return "-" if one is None else "unknown"
+    predicted = f" + {one['predicted_s']:g} s predicted" * bool(one["predicted_s"])
+    return (
+        f"{'at most ' * one['at_most']}{one['seconds']:g} s{predicted}{', too long' * (one['kept'] is False)}"
+    )
+
+
+def is_broken(promise: Promise) -> bool:
+    return any(one["kept"] is False for one in promise["measured"])
