@@ -107,12 +107,15 @@ def _first(sentences: list[str]) -> str:
 
 def without_drill_echoes(status: Status, conditions: Iterable[Condition]) -> Iterator[Condition]:
     """A drill answers for its own runs, also after its end. One that is halted without a pause needs a person, and pages."""
-    own = {run["id"] for run in status["runs"] if run["actor"].startswith(DRILL_PREFIX)}
+    own = [run for run in status["runs"] if run["actor"].startswith(DRILL_PREFIX)]
     drills = status.get("drills")
     under_way, away = (drills["under_way"], drills["holds_away"]) if drills else (None, "")
-    told = ("run-partial", *(("running", *(("run-halted",) if status["pause"] else ())) if under_way else ()))
+    told = {("run-partial", run["id"]) for run in own}
+    if under_way is not None:
+        told |= {(code, away) for code in OF_A_MOVE} | {("running", run["id"]) for run in own}
+        told |= {("run-halted", run["id"]) for run in own if run["halted"] and run["halted"]["code"] == "paused"}
     for one in conditions:
-        if (one.code in told and one.subject in own) or (one.code in OF_A_MOVE and one.subject == away):
+        if one.key in told:
             continue
         # With one domain away on purpose, the loss of another is a second loss, which no policy promises to survive.
         excused = one.code == "promise" and under_way is not None and under_way["how"] != How.PLAN
