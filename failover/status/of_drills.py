@@ -113,7 +113,9 @@ def without_drill_echoes(status: Status, conditions: Iterable[Condition]) -> Ite
     told = {("run-partial", run["id"]) for run in own}
     if under_way is not None:
         told |= {(code, away) for code in OF_A_MOVE} | {("running", run["id"]) for run in own}
-        told |= {("run-halted", run["id"]) for run in own if run["halted"] and run["halted"]["code"] == "paused"}
+        told |= {
+            ("run-halted", run["id"]) for run in own if run["halted"] and run["halted"]["code"] == "paused"
+        }
     for one in conditions:
         if one.key in told:
             continue
