@@ -137,6 +137,7 @@ CAUGHT = (
     ("fences-by-a-demotion", "I52", 9_000_001),
     ("resumes-without-suspending", "I53", 8),
     ("leaves-the-cron-job", "I53", 8),
+    ("drill-stays-away", "I54", 8_000_001),
     ("never-acts", "liveness", 1),
     ("hangs", "liveness", 1),
 )

@@ -269,11 +269,12 @@ def application_returned(
 ) -> Iterator[Refusal]:
     """The same for an application with probes of its own: it must have been healthy there for as long (I26).
 
-    Its probe does not count in a cluster where the failback starts a workload, as after a drain, or removes all replicas.
+    Its probe does not count in a cluster where the failback starts a workload, as after a drain, or leaves no replica, as in a standby.
     """
     rows = [row for part in plan.applications if part.application == application for row in part.placements]
     stopped = {row.cluster for row in rows if row.after and not row.before}
-    stopped |= {row.cluster for row in rows if row.before} - {row.cluster for row in rows if row.after}
+    if rows or all(step.application != application for step in plan.steps):
+        stopped |= set(plan.sources) - {row.cluster for row in rows if row.after}
     for name in plan.sources:
         verdict = situation.judgement.of(Subject(cluster=name, application=application))
         if verdict is None or name in stopped:
