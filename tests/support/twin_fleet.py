@@ -28,6 +28,11 @@ from failover.probes import ProbeRunner
 from tests.support.twin_prober import PathWorld, TwinProber
 
 
+async def no_problems() -> str:
+    """The live check opens real clusters."""
+    return ""
+
+
 def virtual_pace(timing: Timing) -> Pace:
     """On a virtual clock, which has no lag: fewer turns of the loop make long stories short.
 
@@ -39,11 +44,6 @@ def virtual_pace(timing: Timing) -> Pace:
 
 
 @dataclass(slots=True)
-async def no_problems() -> str:
-    """The live check opens real clusters."""
-    return ""
-
-
 class Log:
     """Every telemetry event, as text with its (virtual) time: the log that the same seed repeats."""
 
