@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cache
@@ -13,7 +14,10 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from failover.dashboard import overview
+from failover.dashboard.drill_view import UNTIMED, bars_of, trend_of
 from failover.dashboard.run_view import RunView
+from failover.execution.drills import wording
+from failover.execution.drills.report import DrillReport, Promise
 from failover.model.text import capitalised, counted, one_line, some
 from failover.model.user import User
 from failover.shipped import find_runbook
@@ -89,6 +93,7 @@ def _templates() -> Environment:
     }
     made.filters["capitalised"] = capitalised
     made.globals |= {"overview": overview, "offline": None, "stale": False, "live": False, "status": None}
+    made.globals |= {"wording": wording, "promises": ()}
     return made
 
 
@@ -120,11 +125,20 @@ def run_page(run: RunView, status: Status, now: float) -> Page:
     return _live("run.html", status, now, "", depth=1, run=run)
 
 
-def offline_report(run: RunView) -> str:
+def _offline(template: str, **values: Any) -> str:
     """One file with its style inside, and no script."""
-    style = (STATIC / "style.css").read_text(encoding="utf-8")
+    style = "".join((STATIC / name).read_text(encoding="utf-8") for name in ("style.css", "report.css"))
     digest = base64.b64encode(hashlib.sha256(style.encode()).digest()).decode()
-    return _render("run.html", run=run, at=None, offline={"style": Markup(style), "digest": digest})  # noqa: S704
+    return _render(template, offline={"style": Markup(style), "digest": digest}, **values)  # noqa: S704
+
+
+def offline_report(run: RunView, promises: Sequence[Promise] = ()) -> str:
+    """`promises`: what clients saw of the loss that it has answered."""
+    return _offline("run.html", run=run, at=None, promises=promises)
+
+
+def drill_page(made: DrillReport) -> str:
+    return _offline("drill.html", made=made, pictures=bars_of(made), trend=trend_of(made), untimed=UNTIMED)
 
 
 def trouble_page(trouble: str, *, depth: int = 0) -> Page:

@@ -21,6 +21,12 @@ class ReportFormat(StrEnum):
     HTML = "html"
 
 
+ReportOutput = Annotated[
+    ReportFormat,
+    typer.Option("-o", "--output", help="table, wide, json, yaml, or html: one file that opens offline."),
+]
+
+
 @app.command(rich_help_panel=LOOK)
 def status(
     state: State = None,
@@ -86,10 +92,7 @@ def history(
 def report(
     run: Annotated[str, typer.Argument(metavar="RUN", help="A run, or `last`.")],
     state: State = None,
-    output: Annotated[
-        ReportFormat,
-        typer.Option("-o", "--output", help="table, wide, json, yaml, or html: one file that opens offline."),
-    ] = ReportFormat.TABLE,
+    output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
     """How a run went: seconds of each phase, replicas, DNS records, timeline."""
     from failover.cli.views.history import show_report, write_report_page

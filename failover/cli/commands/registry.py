@@ -20,6 +20,7 @@ REGISTERED = tuple(
         "look",
         "move",
         "databases",
+        "drills",
         "deploy",
         "hold",
         "membership",

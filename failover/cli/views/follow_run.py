@@ -82,7 +82,7 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
                     print_message(how_to_go_on(run, follower.halted))
                     return exit_codes.PARTIAL
                 leader = reader.leader()
-                if leader is not None and not leader["gone"] and leader["expires_wall"] > clock.now():
+                if is_leading(leader):
                     alive_at = time.monotonic()
                 elif time.monotonic() - alive_at > dead_s and follower.quiet_s > dead_s:
                     print_message(_no_controller(run, leader))
@@ -98,6 +98,10 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
                 f"\nrun {run} continues. Watch it: `failover status -w`. Stop it for good: `failover abort {run}`."
             )
             return exit_codes.INTERRUPTED
+
+
+def is_leading(leader: dict[str, Any] | None) -> bool:
+    return leader is not None and not leader["gone"] and leader["expires_wall"] > clock.now()
 
 
 def _row(reader: "StoreReader", run: str) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -14,9 +14,11 @@ from failover.cli.suggestions import no_such
 from failover.cli.views.journal_text import overriding
 from failover.cli.views.status_tables import run_table, state_of_run
 from failover.execution.runs.phase_names import PHASES
+from failover.model.drills import DRILLS
 from failover.store.status_reading import entries_in
 
 if TYPE_CHECKING:
+    from failover.execution.drills.report import Promise
     from failover.model.journal import JournalEntry, Run
 
 
@@ -35,8 +37,24 @@ def load_entries(place: Place) -> "list[JournalEntry]":
 def entries_about(place: Place, name: str) -> "list[JournalEntry]":
     """The entries that `find_run` needs: over a network, those of the run alone if there is one of this name."""
     with place.reader() as reader:
-        own = entries_in(reader, run=name) if place.remote is not None and name != "last" else []
+        own = (
+            entries_in(reader, run=name) if place.remote is not None and name not in ("last", DRILLS) else []
+        )
         return own or entries_in(reader)
+
+
+def drill_entries(place: Place) -> "list[JournalEntry]":
+    """The entries of drills and of measured incidents."""
+    with place.reader() as reader:
+        return entries_in(reader, run=DRILLS)
+
+
+def _promises(place: Place, run: str) -> "tuple[Promise, ...]":
+    """What clients saw of the loss that a run has answered; nothing if it was not measured."""
+    from failover.execution.drills.report import incident_of, promises_of
+
+    found = incident_of(drill_entries(place), run)
+    return promises_of(found.recoveries, found.lags) if found is not None else ()
 
 
 def show_history(place: Place, limit: int, output: render.Format) -> None:
@@ -76,8 +94,9 @@ def show_report(place: Place, name: str, output: render.Format) -> None:
     entries = entries_about(place, name)
     run = find_run(entries, name)
     made = to_plain(report(run, [entry for entry in entries if entry.run == run.id]))
-    if not render.data(made, output):
-        write_report(made)
+    promises = _promises(place, run.id)
+    if not render.data(made | {"promises": to_plain(promises)}, output):
+        write_report(made, promises)
         if not run.state.final:
             render.line(f"\nits plan: `failover plan --run {run.id}`")
 
@@ -89,11 +108,17 @@ def write_report_page(place: Place, name: str) -> None:
 
     entries = entries_about(place, name)
     run = find_run(entries, name)
-    page = offline_report(run_view(run, [entry for entry in entries if entry.run == run.id])).encode()
+    view = run_view(run, [entry for entry in entries if entry.run == run.id])
+    write_page(offline_report(view, _promises(place, run.id)), run.id)
+
+
+def write_page(html: str, name: str) -> None:
+    """To stdout, or from a terminal into `NAME.html`."""
+    page = html.encode()
     if not sys.stdout.isatty():
         sys.stdout.buffer.write(page)
         return
-    file = Path(f"{run.id}.html")
+    file = Path(f"{name}.html")
     try:
         file.write_bytes(page)
     except OSError as error:
@@ -104,7 +129,7 @@ def write_report_page(place: Place, name: str) -> None:
 PROBLEMS = {"left_out": "left out", "failed": "failed", "silent_servers": "silent name server"}
 
 
-def write_report(made: dict[str, Any]) -> None:
+def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> None:
     """Write the report for a person."""
     title = f"run {made['run']}: {made['run_kind']} of {made['domain']}, {state_of_run(made)}"
     render.paragraph(Coloured(title, Colour.BOLD))
@@ -117,6 +142,11 @@ def write_report(made: dict[str, Any]) -> None:
     ]
     for sentence in filter(None, about):
         render.paragraph(sentence, indent="  ")
+    if promises:
+        from failover.cli.views.drills import write_promises
+
+        render.line("\nwhat clients saw, from the first failure:")
+        write_promises(promises, last=False)
     render.line()
     rows = [
         [key[:-2].replace("_", "-"), _seconds(made["phases"][key]), moments]

@@ -4,7 +4,9 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover.cli.views.object_names import object_name
+from failover.model.drills import DRILLS
 from failover.model.records import label_of
+from failover.model.text import some
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -61,7 +63,7 @@ class JournalFormatter:
     def _step(self, row: Row) -> Row:
         """The step that an entry is about, {} for none."""
         run, event = row["run"], row["entry"]
-        if run and run not in self._steps and event["kind"] != "run-opened":
+        if run not in ("", DRILLS) and run not in self._steps and event["kind"] != "run-opened":
             self._steps[run] = {}
             for earlier in self._entries_of(run):
                 self._learn(earlier)
@@ -209,6 +211,25 @@ def _said(row: Row, event: Row, step: Row) -> str:
     return f"{event['actor']} {verb}{f' {target}' if target else ''}{_reason(event['reason'])}"
 
 
+def _drill_began(row: Row, event: Row, step: Row) -> str:
+    del row, step
+    what = f"{event['domain']}, how: {event['drill']['how']}"
+    return f"drill {event['id']} asked for by {event['actor']} ({what}){_reason(event['reason'])}"
+
+
+def _recoveries(event: Row) -> str:
+    """`shop served elsewhere after 12.5 s, ledger unknown`."""
+    return (
+        some(
+            f"{one['application']} unknown"
+            if one["seconds"] is None
+            else f"{one['application']} served elsewhere after {'at most ' * one['at_most']}{one['seconds']:g} s"
+            for one in event["recoveries"]
+        )
+        or "no application has a name to ask for"
+    )
+
+
 _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
     "run-opened": _opened,
     "run-approved": lambda row, event, step: (
@@ -236,5 +257,10 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
     "job-finished": lambda row, event, step: (
         f"schedule {event['schedule']}: {event['result']}{_reason(event['sentence'])}"
     ),
+    "drill-began": _drill_began,
+    "drill-measured": lambda row, event, step: f"drill {event['id']} measured: {_recoveries(event)}",
+    "drill-turned": lambda row, event, step: f"drill {event['id']} turns home: {event['reason']}",
+    "drill-ended": lambda row, event, step: f"drill {event['id']} {event['outcome']}: {event['sentence']}",
+    "incident-measured": lambda row, event, step: f"run {event['run']} measured: {_recoveries(event)}",
     "clock-jumped": lambda row, event, step: f"the wall clock jumped by {event['by_s']:+.1f} s",
 }

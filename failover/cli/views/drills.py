@@ -1,0 +1,158 @@
+"""Shows drills: the plan of one, the list of all, and a report."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from failover.cli import exit_codes, render
+from failover.cli.directories import Place
+from failover.cli.exit_codes import Stop
+from failover.cli.refusals import refusal_text
+from failover.cli.render import Colour, Coloured
+from failover.cli.suggestions import no_such
+from failover.cli.views.history import drill_entries, write_page
+from failover.cli.views.plan import show_plan
+from failover.execution.drills import wording
+from failover.execution.drills.fold import fold_drills
+from failover.execution.drills.report import DrillReport, Promise, drill_report, outcome_of, sentence_of
+from failover.model.codec import to_plain
+from failover.model.drills import DrillBegan, How
+from failover.model.text import counted
+
+COLOURS = {"passed": Colour.GREEN, "failed": Colour.RED}
+
+
+def show_drill_plan(planned: dict[str, Any], output: render.Format) -> None:
+    """A drill overrides nothing, so the drain's offers to override are left out."""
+    if render.data(planned, output):
+        return
+    domain, hold = planned["domain"], wording.duration(planned["hold_s"])
+    does = {
+        How.PLAN: f"plans the loss of {domain} and checks rights, credentials and standbys; it changes nothing",
+        How.APPLICATION: f"moves its applications away from {domain}, holds them for {hold}, and brings them back",
+        How.REGION: f"drains {domain}, holds it away for {hold}, and brings it back",
+    }
+    render.paragraph(Coloured(f"drill {planned['name']} {does[planned['how']]}", Colour.BOLD))
+    for sentence in planned["stays"] if planned["how"] != How.PLAN else ():
+        render.paragraph(f"its report will say: {sentence}", indent="  ")
+    render.line()
+    show_plan({**planned["drain"], "refusals": [], "override_command": ""}, output)
+    if planned["refusals"]:
+        render.line()
+        for text in refusal_text(planned["refusals"], "").splitlines():
+            render.paragraph(text.lstrip(), indent=text.removesuffix(text.lstrip()))
+
+
+def list_drills(place: Place, limit: int, output: render.Format) -> None:
+    rows = [
+        {
+            "id": one.id,
+            "name": one.began.drill.name,
+            "domain": one.began.domain,
+            "how": one.began.drill.how.value,
+            "actor": one.began.actor,
+            "began_at": to_plain(one.began_at),
+            "ended_at": to_plain(one.ended_at),
+            "outcome": outcome_of(one),
+            "sentence": sentence_of(one),
+        }
+        for one in fold_drills(drill_entries(place)).drills[-limit:]
+    ]
+    if render.data(rows, output):
+        return
+    if not rows:
+        render.line("no drill was played yet: `failover drill run` plays one")
+        return
+    render.table(
+        ["DRILL", "BEGAN (UTC)", "DOMAIN", "HOW", "BY", "OUTCOME", "WHY"],
+        [
+            [
+                one["id"],
+                one["began_at"][:16].replace("T", " "),
+                one["domain"],
+                one["how"],
+                one["actor"],
+                Coloured(one["outcome"], COLOURS.get(one["outcome"], Colour.YELLOW)),
+                one["sentence"],
+            ]
+            for one in rows
+        ],
+        optional=("BY", "BEGAN (UTC)", "HOW"),
+        wide=output is render.Format.WIDE,
+    )
+
+
+def find_report(place: Place, asked: str) -> DrillReport:
+    """`asked`: an id, the name of a `Drill` for its last, or `last`. Raises Stop with what there is."""
+    entries = drill_entries(place)
+    begun = [one.entry for one in entries if isinstance(one.entry, DrillBegan)]
+    if not begun:
+        raise Stop(exit_codes.USAGE, "no drill was played yet: `failover drill run` plays one")
+    ids = (
+        {one.drill.name: one.id for one in begun} | {one.id: one.id for one in begun} | {"last": begun[-1].id}
+    )
+    if asked not in ids:
+        known = {name for one in begun[-10:] for name in (one.id, one.drill.name)}
+        raise Stop(exit_codes.USAGE, f"{no_such('drill', asked, known)} (`failover drill list` lists them)")
+    return drill_report(entries, ids[asked])
+
+
+def write_drill_page(made: DrillReport) -> None:
+    from failover.dashboard.pages import drill_page
+
+    write_page(drill_page(made), f"drill-{made.id}")
+
+
+def show_drill(made: DrillReport, output: render.Format) -> None:
+    if render.data(to_plain(made), output):
+        return
+    render.paragraph(Coloured(made.verdict, COLOURS.get(made.outcome, Colour.YELLOW)))
+    about = f"drill {made.id} of fleet {made.fleet}: {made.domain}, how: {made.how}, {wording.period(made)}"
+    render.paragraph(about, indent="  ")
+    if made.promises:
+        render.line()
+        write_promises(made.promises, last=True)
+    if made.requests is not None:
+        render.line()
+        render.paragraph(
+            f"failed requests by name: {wording.failures(made.requests)} ({wording.about_requests(made.requests)}); "
+            f"limit {made.stop_at:g} %; last time: {wording.failures(made.last_requests)}"
+        )
+    if made.spans:
+        render.line()
+        rows = [
+            [one.phase, wording.duration(one.begin_s), wording.duration(one.end_s - one.begin_s)]
+            for one in made.spans
+        ]
+        render.table(["PHASE", "AFTER", "TOOK"], rows)
+    render.line(f"\ntwelve months: {wording.tally(made.year)}")
+    for one in made.year[0 if output is render.Format.WIDE else -wording.NOTABLE_MAX :]:
+        took = f" ({one.worst.subject}: {wording.total(one.worst)})" if one.worst else ""
+        why = f": {one.sentence}" * (one in wording.notable(made))
+        render.paragraph(f"{one.at:%Y-%m-%d}  {one.domain}  {one.outcome}{took}{why}", indent="  ")
+    render.line("\nwhat this does not prove:")
+    for sentence in made.unproven:
+        render.paragraph(sentence, indent="  ")
+    render.line()
+    render.paragraph(f"asked for by {made.actor}{f': {made.reason}' * bool(made.reason)}")
+    if made.runs:
+        render.paragraph(f"runs {', '.join(made.runs)}: {counted(made.changes, 'change')}")
+    render.paragraph(f"policy {made.generation}, journal entries {made.first_entry} to {made.last_entry}")
+    render.line(f"to check: failover audit verify --anchor {made.last_entry}:{made.hash}")
+
+
+def write_promises(promises: Sequence[Promise], *, last: bool) -> None:
+    """`last`: with a column for the last drill."""
+    rows = [
+        [
+            f"{one.objective} of {one.subject}",
+            wording.promised(one),
+            wording.total(one),
+            *[wording.total(one.last)] * last,
+            wording.result(one),
+        ]
+        for one in promises
+    ]
+    render.table(["OBJECTIVE", "PROMISED", "FOUND", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
+    for one in promises:
+        if text := wording.parts(one):
+            render.paragraph(f"{one.subject}: {text}", indent="  ")

@@ -1,0 +1,93 @@
+"""The pictures of a drill's report: its phases on one axis of time, and twelve months."""
+
+from dataclasses import dataclass
+from datetime import timedelta
+
+from failover.dashboard.run_view import BAR_MIN, Bar
+from failover.execution.drills import wording
+from failover.execution.drills.report import INCIDENT, DrillReport, Past
+
+MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
+"""Not `strftime`, whose words follow the locale."""
+STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600)
+TOP, BOTTOM, UNTIMED = 12, 124, 146
+"""Pixels from the top: of the longest time, of no time at all, and of the lane for entries without a time."""
+AFTERWARDS = ("hold", "failback")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Mark:
+    """`x`: percent. `y`, `promise_y`: pixels."""
+
+    shape: str
+    x: float
+    y: float
+    promise_y: float | None
+    title: str
+    own: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trend:
+    marks: list[Mark]
+    levels: list[tuple[float, str]]
+    months: list[tuple[float, str]]
+
+
+def bars_of(made: DrillReport) -> list[tuple[str, list[Bar]]]:
+    """The way out has an axis of its own, because a hold of minutes would shrink its phases to lines."""
+    out = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase not in AFTERWARDS]
+    later = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase in AFTERWARDS]
+    away = [("away", 0.0, later[0][1])] if later else []
+    return [
+        (title, _bars(spans))
+        for title, spans in (("The way out", out), ("The whole drill", away + later))
+        if spans
+    ]
+
+
+def _bars(spans: list[tuple[str, float, float]]) -> list[Bar]:
+    total_s, found = max(0.001, *(end for _, _, end in spans)), []
+    for phase, begin, end in spans:
+        width = max(BAR_MIN, 100 * (end - begin) / total_s)
+        found.append(
+            Bar(
+                name=phase,
+                about=wording.PHASES.get(phase, ""),
+                state="done",
+                start=round(min(100 * begin / total_s, 100 - width), 1),
+                width=round(width, 1),
+                word=wording.duration(end - begin),
+            )
+        )
+    return found
+
+
+def trend_of(made: DrillReport) -> Trend:
+    timed = [one.worst for one in made.year if one.worst is not None and one.worst.total_s is not None]
+    longest = max((max(one.total_s or 0.0, one.promised_s or 0.0) for one in timed), default=0.0)
+    step = next((one for one in STEPS_S if 4 * one >= longest), 3600 * (int(longest) // 14400 + 1))
+    steps = max(1, -int(-longest // step))
+    year = made.year_from.replace(year=made.year_from.year + 1) - made.year_from
+
+    def height(seconds: float) -> float:
+        return round(BOTTOM - (BOTTOM - TOP) * seconds / (steps * step), 1)
+
+    def mark(one: Past) -> Mark:
+        seconds, promised = (one.worst.total_s, one.worst.promised_s) if one.worst else (None, None)
+        took = f", {one.worst.subject} {wording.total(one.worst)}" if one.worst else ""
+        return Mark(
+            shape=one.outcome if one.outcome in ("passed", "failed", "stopped", INCIDENT) else "unplayed",
+            x=round(2 + 96 * min(1.0, (one.at - made.year_from) / year), 1),
+            y=UNTIMED if seconds is None else height(seconds),
+            promise_y=None if seconds is None or promised is None else height(promised),
+            title=f"{one.at:%Y-%m-%d}, {one.domain}: {one.outcome}{took}",
+            own=one.id == made.id,
+        )
+
+    middles = (made.year_from + year * (number / 12) + timedelta(days=15) for number in range(12))
+    return Trend(
+        marks=[mark(one) for one in made.year],
+        levels=[(height(at * step), wording.duration(at * step)) for at in range(steps + 1) if timed],
+        months=[(round(2 + 96 * ((at - made.year_from) / year), 1), MONTHS[at.month - 1]) for at in middles],
+    )

@@ -1,0 +1,267 @@
+"""The facts of a drill's report. They come from the entries up to the drill's last, so a later journal gives the same report."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from failover.execution.drills.fold import DrillHistory, DrillRecord, fold_drills
+from failover.model.drills import (
+    DrillBegan,
+    DrillEnded,
+    DrillMeasured,
+    DrillTurned,
+    How,
+    IncidentMeasured,
+    Lag,
+    Recovery,
+    Requests,
+    Span,
+)
+from failover.model.journal import JournalEntry
+from failover.model.text import capitalised, some
+
+UNDER_WAY, INCIDENT = "under way", "incident"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Promise:
+    """`objective`: `rto` of an application or `rpo` of a database. `measured_s`: None if unknown. `predicted_s`: of detection.
+
+    `total_s`: their sum, which counts. `kept`: None without a promise or a measurement. `last`: of the last drill that had it.
+    """
+
+    subject: str
+    objective: str
+    promised_s: float | None
+    measured_s: float | None
+    total_s: float | None
+    kept: bool | None
+    predicted_s: float = 0.0
+    at_most: bool = False
+    note: str = ""
+    last: "Promise | None" = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Past:
+    """A drill, or a run with the `outcome` `incident`. `worst`: an unknown recovery, or else the one nearest to its promise."""
+
+    id: str
+    at: datetime
+    domain: str
+    outcome: str
+    sentence: str
+    worst: Promise | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrillReport:
+    """`outcome`: `under way` until it has ended. `requests`: None if none were counted. `hash`: of the entry `last_entry`."""
+
+    id: str
+    name: str
+    fleet: str
+    domain: str
+    how: How
+    outcome: str
+    verdict: str
+    home: bool
+    began_at: datetime
+    ended_at: datetime | None
+    promises: tuple[Promise, ...]
+    requests: Requests | None
+    last_requests: Requests | None
+    stop_at: float
+    spans: tuple[Span, ...]
+    year_from: datetime
+    year: tuple[Past, ...]
+    unproven: tuple[str, ...]
+    actor: str
+    reason: str
+    generation: str
+    runs: tuple[str, ...]
+    changes: int
+    first_entry: int
+    last_entry: int
+    hash: str
+
+
+def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
+    """`entries`: those with the `run` `DRILLS`, among them the beginning of the drill with this id."""
+    history = _history_until(entries, drill)
+    record = next(one for one in history.drills if one.id == drill)
+    began, ended = record.began, record.ended
+    earlier = [one for one in history.drills if one.first_entry < record.first_entry and one.ended]
+    last = {(one.subject, one.objective): one for past in earlier for one in _promises(past)}
+    promises = tuple(replace(one, last=last.get((one.subject, one.objective))) for one in _promises(record))
+    year, month = divmod(record.began_at.year * 12 + record.began_at.month - 12, 12)
+    year_from = datetime(year, month + 1, 1, tzinfo=UTC)
+    return DrillReport(
+        id=drill,
+        name=began.drill.name,
+        fleet=began.fleet,
+        domain=began.domain,
+        how=began.drill.how,
+        outcome=outcome_of(record),
+        verdict=f"{capitalised(outcome_of(record))}: {sentence_of(record).rstrip('.')}.",
+        home=ended is not None and ended.home,
+        began_at=record.began_at,
+        ended_at=record.ended_at,
+        promises=promises,
+        requests=_requests(record),
+        last_requests=next(filter(None, map(_requests, reversed(earlier))), None),
+        stop_at=began.drill.stop_at,
+        spans=ended.spans if ended else (),
+        year_from=year_from,
+        year=tuple(sorted((one for one in _past(history) if one.at >= year_from), key=lambda one: one.at)),
+        unproven=tuple(_unproven(record, promises)),
+        actor=began.actor,
+        reason=began.reason,
+        generation=began.generation,
+        runs=ended.runs if ended else (),
+        changes=ended.changes if ended else 0,
+        first_entry=record.first_entry,
+        last_entry=record.last_entry,
+        hash=record.hash,
+    )
+
+
+def _history_until(entries: Sequence[JournalEntry], drill: str) -> DrillHistory:
+    last = 0
+    for one in entries:
+        if (
+            isinstance(one.entry, DrillBegan | DrillMeasured | DrillTurned | DrillEnded)
+            and one.entry.id == drill
+        ):
+            last = one.sequence
+            if isinstance(one.entry, DrillEnded):
+                break
+    return fold_drills(one for one in entries if one.sequence <= last)
+
+
+def outcome_of(record: DrillRecord) -> str:
+    return str(record.outcome or UNDER_WAY)
+
+
+def sentence_of(record: DrillRecord) -> str:
+    """The reason of its outcome, or how far it has come."""
+    if record.ended is not None:
+        return record.ended.sentence
+    if record.turned is not None:
+        return f"it turns home, since {record.turned.reason}"
+    return (
+        f"clients have left {record.began.domain}" if record.measured else f"it drains {record.began.domain}"
+    )
+
+
+def promises_of(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[Promise, ...]:
+    """Of a drill or a real incident."""
+    times = (
+        Promise(
+            subject=one.application,
+            objective="rto",
+            promised_s=one.rto_s,
+            measured_s=one.seconds,
+            total_s=one.total_s and round(one.total_s, 1),
+            kept=one.kept,
+            predicted_s=one.predicted_s,
+            at_most=one.at_most,
+            note=one.note,
+        )
+        for one in recoveries
+    )
+    behind = (
+        Promise(
+            subject=one.database,
+            objective="rpo",
+            promised_s=one.rpo_s,
+            measured_s=one.seconds,
+            total_s=one.seconds,
+            kept=one.kept,
+        )
+        for one in lags
+    )
+    return (*times, *behind)
+
+
+def _promises(record: DrillRecord) -> tuple[Promise, ...]:
+    """Lags count only if the drain went far enough to be measured: another drill may have switched nothing."""
+    return promises_of(record.measured.recoveries, record.began.lags) if record.measured else ()
+
+
+def _requests(record: DrillRecord) -> Requests | None:
+    last = record.ended or record.measured
+    return last.requests if last is not None and (last.requests.asked or last.requests.unknown) else None
+
+
+def _worst(promises: Sequence[Promise]) -> Promise | None:
+    def badness(one: Promise) -> tuple[bool, float, float]:
+        seconds = one.total_s or 0.0
+        return one.total_s is None, seconds / one.promised_s if one.promised_s else 0.0, seconds
+
+    return max((one for one in promises if one.objective == "rto"), key=badness, default=None)
+
+
+def _past(history: DrillHistory) -> Iterator[Past]:
+    for one in history.drills:
+        yield Past(
+            id=one.id,
+            at=one.began_at,
+            domain=one.began.domain,
+            outcome=outcome_of(one),
+            sentence=sentence_of(one),
+            worst=_worst(_promises(one)),
+        )
+    for real in history.incidents:
+        promises = promises_of(real.recoveries, real.lags)
+        yield Past(
+            id=real.run,
+            at=real.began_at,
+            domain=real.domain,
+            outcome=INCIDENT,
+            sentence=judged(promises),
+            worst=_worst(promises),
+        )
+
+
+def incident_of(entries: Sequence[JournalEntry], run: str) -> IncidentMeasured | None:
+    """The measurement of a run that answered a real loss, however old."""
+    found = (one.entry for one in entries if isinstance(one.entry, IncidentMeasured))
+    return next((one for one in found if one.run == run), None)
+
+
+def judged(promises: Sequence[Promise]) -> str:
+    """One sentence about all of them. Unknown keeps no promise."""
+    made = [one for one in promises if one.promised_s is not None]
+    parts = [
+        f"{word}: {some(names)}"
+        for word, kept in (("not kept", False), ("unknown", None))
+        if (names := [f"{one.objective} of {one.subject}" for one in made if one.kept is kept])
+    ]
+    return "; ".join(parts) or ("every promise was kept" if made else "nothing was promised")
+
+
+def _unproven(record: DrillRecord, promises: Sequence[Promise]) -> Iterator[str]:
+    began, ended = record.began, record.ended
+    if record.outcome is not None and not record.outcome.played:
+        yield "The drill was not played, so it proves nothing."
+        return
+    if began.drill.how is How.PLAN:
+        yield "Nothing moved: a plan does not show that pods start, names change or clients follow, nor how long that takes."
+        yield "Nothing failed, so nothing had to be detected."
+        return
+    if record.measured is None:
+        yield f"It {'ended before clients were' if ended else 'has not yet been'} measured, so it shows no promise to be kept."
+    yield "Nothing failed, so nothing had to be detected. The time of detection is predicted from the policy's timings."
+    yield f"{began.domain} served until clients had left it. In an outage their requests fail for that time."
+    if began.drill.how is How.APPLICATION:
+        yield f"Only {some(began.drill.applications)} took part. The room for all other applications was not tried."
+    for sentence in began.stays:
+        yield f"Not moved: {sentence}."
+    if switched := [one.subject for one in promises if one.objective == "rpo"]:
+        yield f"The switch of {some(switched)} was planned. The promotion of a copy after its writer has died was not played."
+    if proxied := [one.subject for one in promises if one.at_most]:
+        yield f"Where requests for {some(proxied)} arrive is unknown, as behind a proxy. The time is an upper bound."
+    if unknown := [one.subject for one in promises if one.measured_s is None]:
+        yield f"No measurement exists for {some(unknown)}."
+    yield "Vantages ask by name through a resolver. A client that keeps a connection or an old answer may move later."

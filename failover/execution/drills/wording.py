@@ -1,0 +1,95 @@
+"""The words for a report's figures, the same in the terminal and on the page."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from failover.execution.drills.report import INCIDENT, DrillReport, Past, Promise
+from failover.model.drills import DrillOutcome, Requests
+from failover.model.text import counted
+
+OBJECTIVES = {"rto": "time until clients were served elsewhere", "rpo": "writes that the copy lacked"}
+PHASES = {
+    "decide": "plan and checks",
+    "shed": "room made",
+    "capacity": "replicas ready elsewhere",
+    "database": "writer switched",
+    "dns-change": "names changed",
+    "dns-effective": "new answers served",
+    "release": "old replicas stopped",
+    "clients-moved": "last vantage served elsewhere",
+    "hold": "held away",
+    "failback": "brought back",
+}
+NOTABLE_MAX = 24
+
+
+def duration(seconds: float | None) -> str:
+    """`0.4 s`, `2 min 16 s`, `3 min`. It keeps tenths, so that a broken promise never reads as the promise itself."""
+    if seconds is None:
+        return "unknown"
+    minutes, tenths = divmod(round(seconds * 10), 600)
+    parts = (f"{minutes} min" * bool(minutes), f"{tenths / 10:g} s" * bool(tenths or not minutes))
+    return " ".join(filter(None, parts))
+
+
+def promised(one: Promise) -> str:
+    return "none" if one.promised_s is None else duration(one.promised_s)
+
+
+def total(one: Promise | None) -> str:
+    return (
+        "-" if one is None else "at most " * (one.at_most and one.total_s is not None) + duration(one.total_s)
+    )
+
+
+def parts(one: Promise) -> str:
+    """What a total is made of, or why it is unknown."""
+    if one.measured_s is None or not one.predicted_s:
+        return one.note
+    return f"{duration(one.measured_s)} measured + {duration(one.predicted_s)} of predicted detection"
+
+
+def result(one: Promise) -> str:
+    if one.promised_s is None:
+        return "-"
+    return (
+        "unknown" if one.kept is None else "kept" if one.kept else "not shown" if one.at_most else "not kept"
+    )
+
+
+def failures(requests: Requests | None) -> str:
+    if requests is None:
+        return "-"
+    return f"{requests.failed:,} of {requests.asked:,}" if requests.asked else "unknown"
+
+
+def about_requests(requests: Requests) -> str:
+    return "; ".join(
+        (
+            f"from {counted(len(requests.vantages), 'vantage')}",
+            *[f"{requests.excused:,} more failed during a database's announced switch"]
+            * bool(requests.excused),
+            *[f"{requests.unknown:,} could not be asked"] * bool(requests.unknown),
+        )
+    )
+
+
+def period(made: DrillReport) -> str:
+    begin, end = made.began_at, made.ended_at
+    until = "" if end is None or f"{end:%F %R}" == f"{begin:%F %R}" else f" to {end:%H:%M}"
+    if end is not None and end.date() != begin.date():
+        until = f" to {end:%Y-%m-%d %H:%M}"
+    return f"{begin:%Y-%m-%d %H:%M}{until} UTC"
+
+
+def tally(year: Sequence[Past]) -> str:
+    """`10 passed, 1 missed, 1 real incident`."""
+    counts = Counter(one.outcome for one in year)
+    real = counts.pop(INCIDENT, 0)
+    drills = [f"{count} {word}" for word, count in counts.most_common()]
+    return ", ".join([*drills, *[counted(real, "real incident")] * bool(real)])
+
+
+def notable(made: DrillReport) -> list[Past]:
+    """Real incidents, and the other drills that did not pass."""
+    return [one for one in made.year if one.outcome != DrillOutcome.PASSED and one.id != made.id]
