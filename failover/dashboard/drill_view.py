@@ -38,7 +38,7 @@ def bars_of(made: DrillReport) -> list[tuple[str, list[Bar]]]:
     """The way out has an axis of its own, because a hold of minutes would shrink its phases to lines."""
     out = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase not in AFTERWARDS]
     later = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase in AFTERWARDS]
-    away = [("away", 0.0, later[0][1])] if later else []
+    away = [("way out", 0.0, later[0][1])] if later else []
     return [
         (title, _bars(spans))
         for title, spans in (("The way out", out), ("The whole drill", away + later))

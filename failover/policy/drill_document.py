@@ -55,7 +55,7 @@ class DrillSpec(Document):
     )
     hold: Duration = Field(600.0, description="How long the domain stays away after its drain.")
     stop_at: Percent = Field(
-        f"{STOP_AT:g}%",  # type: ignore[assignment]
+        f"{STOP_AT:g}%",
         validate_default=True,
         description="The drill turns home once more of an application's requests by name fail.",
     )

@@ -4,9 +4,12 @@ from pathlib import Path
 
 import pytest
 
+from failover.cli.views.policy_diff import changes_between
 from failover.model.codec import canonical_json
 from failover.model.drills import Drill, How
 from failover.policy import load
+from failover.policy.bundle import bundle_of
+from failover.policy.loader import load_texts
 from tests.policy.test_databases import Fields, database, document, folder_with, problems, shop
 
 
@@ -76,3 +79,11 @@ def test_drills_that_never_meet_are_valid(tmp_path: Path) -> None:
 def test_an_rto_needs_a_name(tmp_path: Path) -> None:
     assert "add `dns`, or remove `rto`" in problems(tmp_path, promising("3m", named=False))[0]
     assert "longer than 0s" in problems(tmp_path, promising("0s"))[0]
+
+
+def test_a_drill_travels_in_a_bundle_and_shows_in_its_diff(tmp_path: Path) -> None:
+    results = [load(folder_with(tmp_path, drill(hold=hold))) for hold in ("10m", "20m")]
+    before, after = (bundle_of(one, tmp_path, b"key") for one in results)
+    pushed = load_texts({tmp_path / name: text for name, text in after.files.items()}, {}, tmp_path)
+    assert pushed.policy.drills == results[1].policy.drills
+    assert "+  hold: 20m" in changes_between(before, after)[0]["diff"]

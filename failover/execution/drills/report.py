@@ -250,10 +250,11 @@ def _unproven(record: DrillRecord, promises: Sequence[Promise]) -> Iterator[str]
         yield "Nothing moved: a plan does not show that pods start, names change or clients follow, nor how long that takes."
         yield "Nothing failed, so nothing had to be detected."
         return
+    yield "Nothing failed, so nothing had to be detected. The time of detection is predicted from the policy's timings."
     if record.measured is None:
         yield f"It {'ended before clients were' if ended else 'has not yet been'} measured, so it shows no promise to be kept."
-    yield "Nothing failed, so nothing had to be detected. The time of detection is predicted from the policy's timings."
-    yield f"{began.domain} served until clients had left it. In an outage their requests fail for that time."
+    else:
+        yield f"{began.domain} served until clients had left it. In an outage their requests fail for that time."
     if began.drill.how is How.APPLICATION:
         yield f"Only {some(began.drill.applications)} took part. The room for all other applications was not tried."
     for sentence in began.stays:

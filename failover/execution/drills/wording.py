@@ -7,7 +7,7 @@ from failover.execution.drills.report import INCIDENT, DrillReport, Past, Promis
 from failover.model.drills import DrillOutcome, Requests
 from failover.model.text import counted
 
-OBJECTIVES = {"rto": "time until clients were served elsewhere", "rpo": "writes that the copy lacked"}
+OBJECTIVES = {"rto": "until served elsewhere", "rpo": "lag of the copy"}
 PHASES = {
     "decide": "plan and checks",
     "shed": "room made",
