@@ -16,8 +16,8 @@ from failover.controller.decisions.name_commands import NameCommands
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.decisions.remote_commands import RemoteCommands
-from failover.controller.decisions.verbs import verb
-from failover.controller.drills.commands import DrillCommands
+from failover.controller.decisions.verbs import Verbs, verb
+from failover.controller.drills.commands import DrillCommands, Execute
 from failover.controller.drills.conductor import Conductor
 from failover.controller.election import Election
 from failover.controller.fence_sweep import FenceSweep
@@ -121,20 +121,10 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     )
     store_moved = asyncio.Event()
     detaching = Detaching(context, inbox, peers, reader, notifications, host.make_store, store_moved)
-    drills = DrillCommands(
-        context=context,
-        execute=lambda *command: controller.commands.execute(*command),
-        status=status,
-        seen=inbox.seen,
-        validate=host.validate or partial(live_problems, context, status),
-        alone=alone,
-    )
+    drills = _drill_commands(context, host, inbox, status, lambda *it: controller.commands.execute(*it))
     verbs = {
         **drills.verbs,
-        **HoldCommands(context).verbs,
-        **CheckCommands(context, notifications, status).verbs,
-        **NameCommands(context).verbs,
-        **PolicyCommands(context, host.source).verbs,
+        **_plain_verbs(context, host, notifications, status),
         **verb(api.STORE_DETACH, detaching.detach),
         **verb(api.STORE_ATTACH, Attaching(context, host.way_back, store_moved).attach),
     }
@@ -166,6 +156,26 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         alone=alone,
     )
     return controller
+
+
+def _plain_verbs(
+    context: Context, host: Host, notifications: Dispatcher, status: Callable[[], Status]
+) -> Verbs:
+    return {
+        **HoldCommands(context).verbs,
+        **CheckCommands(context, notifications, status).verbs,
+        **NameCommands(context).verbs,
+        **PolicyCommands(context, host.source).verbs,
+    }
+
+
+def _drill_commands(
+    context: Context, host: Host, inbox: Inbox, status: Callable[[], Status], execute: Execute
+) -> DrillCommands:
+    validate = host.validate or partial(live_problems, context, status)
+    return DrillCommands(
+        context=context, execute=execute, status=status, seen=inbox.seen, validate=validate, alone=host.alone
+    )
 
 
 def _new_context(ports: Ports, policy: Policy) -> Context:
