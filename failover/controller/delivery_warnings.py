@@ -4,8 +4,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from failover.kube.scaled_objects import GROUP, KIND
+from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.delivery import REPLICAS_IGNORED, Delivery, Evidence, Tool
-from failover.model.inventory import SCALED_OBJECT, WorkloadState, limit_fields
+from failover.model.inventory import WorkloadState
 
 SOURCES = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),

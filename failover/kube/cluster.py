@@ -31,6 +31,7 @@ from failover.kube.scheduling import NodePools
 from failover.kube.stream import NEVER
 from failover.kube.template_shapes import PodTemplate
 from failover.kube.watching import WorkloadWatches
+from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
@@ -43,14 +44,7 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.ids import ApplicationName, ClusterName, Epoch
-from failover.model.inventory import (
-    RESTARTED_FOR,
-    SCALED_OBJECT,
-    ClusterInventory,
-    RightProblem,
-    WorkloadState,
-    limit_fields,
-)
+from failover.model.inventory import RESTARTED_FOR, ClusterInventory, RightProblem, WorkloadState
 from failover.model.objects import (
     Listing,
     Manifest,

@@ -9,14 +9,8 @@ from failover.kube import scaled_objects as keda
 from failover.kube.apply.ready_rules import readiness_of
 from failover.kube.delivery import delivery_of
 from failover.kube.pod_requests import template_requests
-from failover.model.inventory import (
-    PROGRESS_DEADLINE_S,
-    RESTARTED_FOR,
-    SCALED_OBJECT,
-    Autoscaler,
-    WorkloadState,
-    limit_fields,
-)
+from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
+from failover.model.inventory import PROGRESS_DEADLINE_S, RESTARTED_FOR, Autoscaler, WorkloadState
 from failover.model.objects import Progress, Readiness, object_of
 from failover.model.policy import WorkloadRef
 

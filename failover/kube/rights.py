@@ -11,9 +11,10 @@ from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.kube.objects import object_path, path_of_autoscaler
 from failover.kube.reader import Reader
 from failover.kube.scaled_objects import KIND
+from failover.model.autoscaler_names import limit_fields
 from failover.model.errors import Conflict, FencedOff, TargetError
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem, WorkloadState, limit_fields
+from failover.model.inventory import RightProblem, WorkloadState
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.rbac import MissingRights, Right

@@ -7,7 +7,7 @@ failover keeps its workload at 0. One that scales to zero by itself is never pau
 from collections.abc import Mapping
 from typing import Any
 
-from failover.model.inventory import SCALED_OBJECT, limit_fields
+from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.objects import ObjectRef
 
 GROUP, KIND, PLURAL = "keda.sh", "ScaledObject", "scaledobjects"

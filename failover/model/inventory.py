@@ -48,21 +48,6 @@ class Autoscaler:
     """Without load it stops the last replica, whatever its minimum."""
 
 
-SCALED_OBJECT = "scaledobject/"
-
-
-def autoscaler_text(namespace: str, name: str) -> str:
-    """`horizontalpodautoscaler/shop/web`."""
-    kind, _, name = name.rpartition("/")
-    return f"{kind or 'horizontalpodautoscaler'}/{namespace}/{name}"
-
-
-def limit_fields(name: str) -> tuple[str, str]:
-    """The keys of the minimum and the maximum in the `spec` of the autoscaler of this name."""
-    keda = name.startswith(SCALED_OBJECT)
-    return ("minReplicaCount", "maxReplicaCount") if keda else ("minReplicas", "maxReplicas")
-
-
 class WaitCause(StrEnum):
     """What keeps a replica from getting ready."""
 

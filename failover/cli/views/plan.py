@@ -8,7 +8,7 @@ from failover.cli.refusals import refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, workload
 from failover.cli.views.objects import object_changes
-from failover.model.inventory import autoscaler_text, limit_fields
+from failover.model.autoscaler_names import autoscaler_text, limit_fields
 
 Row = dict[str, Any]
 

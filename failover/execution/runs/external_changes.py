@@ -9,8 +9,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.ids import ClusterName, RunId
-from failover.model.inventory import ClusterInventory, WorkloadState, autoscaler_text, limit_fields
+from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
 from failover.model.policy import WorkloadRef
 from failover.model.snapshot import Snapshot

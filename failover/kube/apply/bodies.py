@@ -14,9 +14,9 @@ from failover.kube.apply.readiness import readiness_of
 from failover.kube.argo_rollouts import with_live_hash
 from failover.kube.cron_jobs import with_live_suspension
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
+from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import ObjectChange
 from failover.model.ids import Epoch
-from failover.model.inventory import SCALED_OBJECT, limit_fields
 from failover.model.objects import CREATED_FOR, ObjectRef, ObjectState
 
 ONLY_CREATE = "1"

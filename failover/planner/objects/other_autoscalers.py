@@ -3,8 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from failover.model.autoscaler_names import autoscaler_text
 from failover.model.ids import ClusterName
-from failover.model.inventory import Autoscaler, autoscaler_text
+from failover.model.inventory import Autoscaler
 from failover.model.objects import ClusterObjects
 from failover.model.policy import Application
 from failover.model.reasons import Refusal

@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.codec import digest
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
-from failover.model.inventory import WorkloadState, autoscaler_text, limit_fields
+from failover.model.inventory import WorkloadState
 from failover.model.parts import in_parts
 from failover.model.plan import ApplicationPlan, Shed
 from failover.model.policy import WorkloadRef

@@ -1,0 +1,15 @@
+"""The names of an autoscaler and of its limits, which differ for KEDA's ScaledObject."""
+
+SCALED_OBJECT = "scaledobject/"
+
+
+def autoscaler_text(namespace: str, name: str) -> str:
+    """`horizontalpodautoscaler/shop/web`."""
+    kind, _, name = name.rpartition("/")
+    return f"{kind or 'horizontalpodautoscaler'}/{namespace}/{name}"
+
+
+def limit_fields(name: str) -> tuple[str, str]:
+    """The keys of the minimum and the maximum in the `spec` of the autoscaler of this name."""
+    keda = name.startswith(SCALED_OBJECT)
+    return ("minReplicaCount", "maxReplicaCount") if keda else ("minReplicas", "maxReplicas")
