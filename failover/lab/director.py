@@ -3,17 +3,15 @@
 The checks ask the lab's own servers (`truth`), not the controller.
 """
 
-import os
 import signal
-import subprocess
-import sys
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from failover.execution.runs.fold import fold
 from failover.lab.answers import joined, moving, report_answer, the_answer
+from failover.lab.commands import Command, write_page
 from failover.lab.database.truth import check_printed_time, report_of, true_loss, truth_of, who_writes
 from failover.lab.faults import switch
 from failover.lab.processes import LabError, LabProcesses
@@ -28,6 +26,7 @@ from failover.lab.truth import (
     fence_epoch,
 )
 from failover.model.codec import from_plain, to_plain
+from failover.model.drills import DrillEnded
 from failover.model.journal import JournalEntry, Run
 from failover.model.ports import StoreReader
 from failover.model.steps import ChangeRecordsStep
@@ -48,7 +47,13 @@ EMPTY_REPORT: dict[str, Any] = {
 class Director:
     """Plays one scenario. Each step `name-of-step` has a method `_name_of_step`."""
 
-    def __init__(self, scenario: Scenario, lab: LabProcesses, tell: Callable[[str], None]) -> None:
+    def __init__(
+        self, scenario: Scenario, lab: LabProcesses, tell: Callable[[str], None], *, kept: bool = False
+    ) -> None:
+        """`kept`: the lab's folder outlives it."""
+        self._kept = kept
+        self._commands: list[Command] = []
+        self._page: Path | None = None
         self.scenario, self.lab = scenario, lab
         self._write_line = tell
         self._began = time.monotonic()
@@ -111,6 +116,12 @@ class Director:
             self.say(f"  {kind}: {event['refusal']['sentence']}")
         elif kind == "run-closed":
             self.say(f"run {entry['run']} {event['state']}: {event['sentence']}")
+        elif kind == "drill-began":
+            self.say(f"drill {event['id']} of {event['domain']} begins")
+        elif kind == "drill-turned":
+            self.say(f"the drill turns home: {event['reason']}")
+        elif kind == "drill-ended":
+            self.say(f"drill {event['id']} {event['outcome']}: {event['sentence']}")
         elif kind == "leader-changed":
             self.say(f"the controller is active with epoch {event['epoch']}")
 
@@ -132,6 +143,8 @@ class Director:
             return self._build_report()
         finally:
             self._watch.stop()
+            for command in self._commands:
+                command.kill()
             if self._reader is not None:
                 self._reader.close()
 
@@ -284,29 +297,24 @@ class Director:
         self.lab.start_controller("standby")
 
     def _command(self, argument: list[str]) -> None:
+        self._start_command(argument)
+        self._wait_command(None)
+
+    def _start_command(self, argument: list[str]) -> None:
         self.say(f"$ failover {' '.join(argument)}")
-        environment = {
-            **os.environ,
-            "FAILOVER_STATE": str(self.lab.state),
-            "FAILOVER_POLICIES": str(self.lab.policies),
-        }
-        process = subprocess.Popen(  # noqa: S603 - our own command
-            [sys.executable, "-m", "failover", *argument],
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-        output = None
-        while output is None:
-            self._read_status()
-            with suppress(subprocess.TimeoutExpired):
-                output, _ = process.communicate(timeout=POLL_S)
-        if process.returncode != 0:
-            raise LabError(
-                f"failover {' '.join(argument)} ended with {process.returncode}:\n{output[-2000:]}"
-            )
+        self._commands.append(Command(self.lab, argument))
+
+    def _wait_command(self, argument: dict[str, Any] | None) -> str:
+        """For the command that started last. `exit`: its code, if not 0."""
+        if not self._commands:
+            raise LabError("wait-command needs a start-command before it")
+        output = self._commands[-1].finish(self._read_status, int((argument or {}).get("exit", 0)))
+        self._commands.pop()
+        return output
+
+    def _write_report(self, _: Any) -> None:
+        self._start_command(["drill", "report", "last", "-o", "html"])
+        self._page = write_page(self._wait_command(None), self.lab.folder if self._kept else None)
 
     # -- report --------------------------------------------------------------------------------------------------------
 
@@ -345,6 +353,7 @@ class Director:
             "replicas": made["replicas"],
             "records": made["records"],
             **({"database": database} if database else {}),
+            **({"drill_report": str(self._page)} if self._page else {}),
             "violations": violations,
             "holds": not violations,
             "runs": [
@@ -411,6 +420,12 @@ class Director:
             wrong += _wrong_traffic_shares(runs[-1], list(expect["shares"]))
         if expect.get("resumed") and len({int(entry.epoch) for entry in self._entries() if entry.run}) < 2:
             wrong.append("the run was not finished by another epoch than the one that opened it")
+        if "drill" in expect:
+            outcomes = [
+                one.entry.outcome.value for one in self._entries() if isinstance(one.entry, DrillEnded)
+            ]
+            if outcomes != [expect["drill"]]:
+                wrong.append(f"the drills ended as {outcomes}, expected {expect['drill']}")
         if expect.get("fenced"):
             wrong += self._stale_writes()
         if expect.get("paused") and not status.get("pause"):

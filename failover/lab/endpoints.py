@@ -17,6 +17,7 @@ class EndpointFaults:
     * `slow_s`: delay of every answer.
     * `errors`: share of answers that are a 503.
     * `blocked`: source addresses that get no answer.
+    * `application`: requests for this application's name get a 503. Probes ask for the cluster's name.
     """
 
     down: bool = False
@@ -24,6 +25,7 @@ class EndpointFaults:
     slow_s: float = 0.0
     errors: float = 0.0
     blocked: frozenset[str] = frozenset()
+    application: str = ""
 
 
 class Endpoint:
@@ -56,6 +58,8 @@ class Endpoint:
             await asyncio.sleep(faults.slow_s)
         if random.random() < faults.errors:  # noqa: S311 - a simulated fault
             return web.Response(status=503, text="overloaded")
+        if faults.application and request.host.startswith(f"{faults.application}."):
+            return web.Response(status=503, text="broken")
         return web.Response(text="ok")
 
     async def apply(self, faults: EndpointFaults) -> None:

@@ -21,6 +21,7 @@ from failover.model.codec import to_plain
 from failover.model.records import CAPABILITIES
 
 WriteLine = Callable[[str], None]
+DRILL = {"domains": ["region/north", "region/south"], "how": "region", "hold": "30s"}
 
 
 def play(
@@ -43,7 +44,10 @@ def play(
     with tempfile.TemporaryDirectory(prefix="failover-lab-") as temporary:
         folder = keep.resolve() if keep is not None else Path(temporary)
         director = Director(
-            scenario, LabProcesses(make_lab(**scenario.lab), folder), talk if machine else line
+            scenario,
+            LabProcesses(make_lab(**scenario.lab), folder),
+            talk if machine else line,
+            kept=keep is not None,
         )
         try:
             found = director.play()
@@ -91,6 +95,8 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
         line(f"  true loss: {true_loss(database)}")
     for run in found["runs"]:
         line(f"  run {run['id']}: {run['run_kind']} of {run['domain']}: {run['state']}")
+    if page := found.get("drill_report"):
+        line(f"  the drill's report: {page}")
     for sentence in found["violations"]:
         line(f"  ! {sentence}")
     line(f"  answers checked: {found['answers_checked']}, none empty" if not found["violations"] else "")
@@ -105,6 +111,7 @@ def up(
     steer: bool = False,
     etcd: bool = False,
     database: bool = False,
+    drill: bool = False,
     vantages: int = 5,
     distance_s: float = 0.0,
     line: WriteLine,
@@ -120,6 +127,7 @@ def up(
     lab = LabProcesses(
         make_lab(
             database=database,
+            drill=DRILL if drill else {},
             dashboard=True,
             remote=True,
             etcd=etcd,

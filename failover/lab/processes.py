@@ -80,6 +80,7 @@ class LabProcesses:
         folder.chmod(0o700)
         addresses = ["127.0.0.1", *(cluster.address for cluster in lab.clusters)]
         names = [lab.hostname_of(cluster) for cluster in lab.clusters]
+        names += [f"{one.name}.{ZONE}" for one in lab.applications]
         self.certificates = write_certificates(folder, addresses, ["localhost", *names])
         token, secret = secrets.token_urlsafe(24), _base64(secrets.token_bytes(32))
         self._write_key(secret)

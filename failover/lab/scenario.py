@@ -24,6 +24,9 @@ STEPS = (
     "start-standby",
     "thaw-controller",
     "command",
+    "start-command",
+    "wait-command",
+    "write-report",
     "wait-frozen",
     "wait-placed",
     "wait-unnamed",
@@ -44,6 +47,7 @@ EXPECTATIONS = (
     "placed",
     "fenced",
     "shares",
+    "drill",
 )
 
 

@@ -83,6 +83,7 @@ class Lab:
     * `node`: allocatable resources of each node.
     * `prices`: by region, the price of a core for an hour.
     * `database`: it has one, with members in the first two regions. The first application is served beside its writer.
+    * `drill`: the spec of its Drill `monthly`; empty for none.
     """
 
     clusters: tuple[LabCluster, ...]
@@ -109,6 +110,11 @@ class Lab:
     node: dict[str, str] = field(default_factory=lambda: dict(NODE))
     prices: dict[str, float] = field(default_factory=dict)
     database: bool = False
+    drill: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def measures_clients(self) -> bool:
+        return bool(self.drill) or any("rto" in one.policy for one in self.applications)
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -184,6 +190,8 @@ def write_policies(
     }
     if lab.database:
         documents["database.yaml"] = [_document("Database", DATABASE, _database(lab))]
+    if lab.drill:
+        documents["drill.yaml"] = [_document("Drill", "monthly", lab.drill)]
     for name, found in documents.items():
         (policies / name).write_text(
             "---\n".join(yaml.dump(item, Dumper=_NoAliasDumper, sort_keys=False) for item in found)
@@ -270,7 +278,7 @@ def credentials_path(folder: Path, provider: str) -> Path:
 
 
 def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]:
-    """A zone's policy entry. Its first name server plays the resolver, so that no target of an alias is looked up outside."""
+    """A zone's policy entry. Its first name server plays the resolver, so that no name and no target of an alias is looked up outside."""
     provider = lab.dns[number]
     servers = [{"address": "127.0.0.1", "port": port} for port in lab.dns_ports[2 * number : 2 * number + 2]]
     common = {
@@ -278,7 +286,9 @@ def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]
         "provider": provider,
         "authoritative": servers,
         **({} if lab.steer else {"adopt": True}),
-        **({"resolvers": servers[:1]} if lab.steer or lab.dns == ("route53",) else {}),
+        **(
+            {"resolvers": servers[:1]} if lab.steer or lab.measures_clients or lab.dns == ("route53",) else {}
+        ),
         "timeout": "2s",
     }
     if provider == "rfc2136":

@@ -86,6 +86,9 @@ def lab_up(
     database: Annotated[
         bool, typer.Option("--database", help="With a database that writes in north and has a copy in south.")
     ] = False,
+    drill: Annotated[
+        bool, typer.Option("--drill", help="With a Drill, and vantages that ask the lab's name servers.")
+    ] = False,
 ) -> None:
     """Start a lab and keep it running, so that you can try every command on it. Ctrl-C ends it."""
     from failover.lab.play import up
@@ -105,6 +108,7 @@ def lab_up(
         steer=steer,
         etcd=etcd,
         database=database,
+        drill=drill,
         vantages=vantages,
         distance_s=int(milliseconds[1]) / 1000,
         line=render.line,
@@ -120,7 +124,7 @@ def lab_fault(
         typer.Argument(
             metavar="FAULT",
             help="region, datacenter, control-plane, data-plane, path, store-path, slow, gray, flapping, throttle, name-server, "
-            "dns-provider, never-ready, quota; with a database also replication, database, clone",
+            "dns-provider, never-ready, quota, clients; with a database also replication, database, clone",
         ),
     ],
     target: Annotated[

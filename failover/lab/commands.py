@@ -1,0 +1,53 @@
+"""Runs `failover` commands against a lab, as a person at its controller does."""
+
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from failover.lab.processes import LabError, LabProcesses
+
+POLL_S = 0.1
+
+
+class Command:
+    """One command. It starts at once."""
+
+    def __init__(self, lab: LabProcesses, arguments: Sequence[str]) -> None:
+        self._arguments = arguments
+        self._process = subprocess.Popen(  # noqa: S603 - our own command
+            [sys.executable, "-m", "failover", *arguments],
+            env={**os.environ, "FAILOVER_STATE": str(lab.state), "FAILOVER_POLICIES": str(lab.policies)},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            encoding="utf-8",
+        )
+
+    def finish(self, meanwhile: Callable[[], object], exit_code: int = 0) -> str:
+        """Its standard output. Raises LabError if it ends with another code."""
+        output, errors = None, ""
+        while output is None:
+            meanwhile()
+            with suppress(subprocess.TimeoutExpired):
+                output, errors = self._process.communicate(timeout=POLL_S)
+        if (code := self._process.returncode) != exit_code:
+            raise LabError(
+                f"failover {' '.join(self._arguments)} ended with {code}:\n{(output + errors)[-2000:]}"
+            )
+        return output
+
+    def kill(self) -> None:
+        if self._process.returncode is None:
+            self._process.kill()
+            self._process.communicate()
+
+
+def write_page(page: str, folder: Path | None) -> Path:
+    """Writes a drill's report into a lab's folder that is kept, or else into a new file that outlives the lab."""
+    path = (folder or Path(tempfile.mkdtemp(prefix="failover-drill-"))) / "drill.html"
+    path.write_text(page, encoding="utf-8")
+    return path

@@ -1,0 +1,17 @@
+story: During a drill, an application breaks where its clients were sent. Only requests by name notice it. The drill stops, and all clients come home.
+victim: south
+lab:
+  drill: {domains: [region/north], how: region, hold: 10m}
+  applications: [[shop, 1, 6, auto, {policy: {rto: 3m, failbackSteps: [50, 100]}}]]
+steps:
+  - wait-healthy
+  - start-command: [drill, run, monthly, --yes]
+  - wait-unnamed: {domain: north, within: 120}
+  - fault: {kind: clients, target: south}
+  - wait-command: {exit: 5}
+  - write-report
+expect:
+  verdict: HEALTHY
+  drill: stopped
+  runs: 2
+  home: true

@@ -1,0 +1,17 @@
+story: A drill drains a region, holds it away and brings it back, while vantages ask for the applications by name. Its report is one HTML file.
+victim: north
+lab:
+  drill: {domains: [region/north], how: region, hold: 10s}
+  applications:
+    - [shop, 3, 6, auto, {policy: {rto: 3m, failbackSteps: [50, 100]}}]
+    - [ledger, 1, 6, auto, {policy: {rto: 5m, failbackSteps: [50, 100]}}]
+steps:
+  - wait-healthy
+  - command: [drill, run, monthly, --yes, --reason, the proof for this month]
+  - write-report
+expect:
+  verdict: HEALTHY
+  drill: passed
+  runs: 2
+  state: done
+  home: true
