@@ -2,7 +2,7 @@ story: During a drill, an application breaks where its clients were sent. Only r
 victim: south
 lab:
   drill: {domains: [region/north], how: region, hold: 10m}
-  applications: [[shop, 1, 6, auto, {policy: {rto: 3m, failbackSteps: [50, 100]}}]]
+  applications: [[shop, 1, 6, auto, {policy: {rto: 3m}}]]
 steps:
   - wait-healthy
   - start-command: [drill, run, monthly, --yes]

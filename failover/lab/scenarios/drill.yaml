@@ -3,8 +3,8 @@ victim: north
 lab:
   drill: {domains: [region/north], how: region, hold: 10s}
   applications:
-    - [shop, 3, 6, auto, {policy: {rto: 3m, failbackSteps: [50, 100]}}]
-    - [ledger, 1, 6, auto, {policy: {rto: 5m, failbackSteps: [50, 100]}}]
+    - [shop, 3, 6, auto, {policy: {rto: 3m}}]
+    - [ledger, 1, 6, auto, {policy: {rto: 5m}}]
 steps:
   - wait-healthy
   - command: [drill, run, monthly, --yes, --reason, the proof for this month]
