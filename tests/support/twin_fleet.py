@@ -28,6 +28,11 @@ from failover.probes import ProbeRunner
 from tests.support.twin_prober import PathWorld, TwinProber
 
 
+async def no_problems() -> str:
+    """The live check opens real clusters."""
+    return ""
+
+
 def virtual_pace(timing: Timing) -> Pace:
     """On a virtual clock, which has no lag: fewer turns of the loop make long stories short.
 
@@ -206,7 +211,9 @@ class TwinFleet:
             random=self.random,
         )
         self.controller = assemble(
-            ports, self.policy, Host(source=TwinSource(), pace=self._pace, vantage=vantage)
+            ports,
+            self.policy,
+            Host(source=TwinSource(), pace=self._pace, vantage=vantage, validate=no_problems),
         )
         self._task = asyncio.ensure_future(self.controller.run())
         return self.controller
