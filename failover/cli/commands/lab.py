@@ -86,9 +86,7 @@ def lab_up(
     database: Annotated[
         bool, typer.Option("--database", help="With a database that writes in north and has a copy in south.")
     ] = False,
-    drill: Annotated[
-        bool, typer.Option("--drill", help="With a Drill, and vantages that ask the lab's name servers.")
-    ] = False,
+    drill: Annotated[bool, typer.Option("--drill", help="With the Drill `monthly`.")] = False,
 ) -> None:
     """Start a lab and keep it running, so that you can try every command on it. Ctrl-C ends it."""
     from failover.lab.play import up
