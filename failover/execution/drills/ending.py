@@ -7,7 +7,7 @@ from failover.execution.drills.fold import DrillRecord
 from failover.execution.runs.displaced import landed
 from failover.model.drills import DrillEnded, DrillOutcome, How, Lag, Recovery, Requests, Span
 from failover.model.journal import Run, StepState
-from failover.model.steps import Phase
+from failover.model.steps import ChangeRecordsStep, Phase
 from failover.model.text import some
 
 NAMED = 3
@@ -78,12 +78,14 @@ def _spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
     drain = runs[0]
     ends: dict[str, float] = {Phase.DECIDE: second(drain.opened_at)}
     for step in (one for one in drain.plan.steps if drain.steps[one.id].state is StepState.DONE):
-        ends[step.phase] = max(ends.get(step.phase, 0.0), second(drain.steps[step.id].since))
+        waits_for_ttl = step.phase is Phase.DNS_EFFECTIVE and not isinstance(step, ChangeRecordsStep)
+        phase = Phase.RELEASE if waits_for_ttl else step.phase
+        ends[phase] = max(ends.get(phase, 0.0), second(drain.steps[step.id].since))
     moved = [one.seconds for one in (record.measured.recoveries if record.measured else ()) if one.seconds]
     ends |= {"clients-moved": max(moved)} if moved else {}
     ends |= {"hold": second(runs[1].opened_at)} if len(runs) > 1 and record.measured is not None else {}
     ends |= {"failback": second(runs[-1].closed_at)} if len(runs) > 1 and runs[-1].closed_at else {}
     begin = 0.0
-    for phase, end in sorted(ends.items(), key=lambda one: one[1]):
-        yield Span(phase=str(phase), begin_s=begin, end_s=max(begin, end))
+    for name, end in sorted(ends.items(), key=lambda one: one[1]):
+        yield Span(phase=str(name), begin_s=begin, end_s=max(begin, end))
         begin = max(begin, end)

@@ -15,7 +15,7 @@ PHASES = {
     "database": "writer switched",
     "dns-change": "names changed",
     "dns-effective": "new answers served",
-    "release": "old replicas stopped",
+    "release": "TTL over, old replicas stopped",
     "clients-moved": "last vantage served elsewhere",
     "hold": "held away",
     "failback": "brought back",
