@@ -261,6 +261,7 @@ def broken(then: Iterable[str], now: Iterable[str]) -> list[str]:
     A promise is broken if its line is gone, or if something that existed before has a new or a stricter requirement.
     """
     then, now = set(then), set(now)
+    now = _with_patterns_as_words(then, now)
     gone = [
         f"gone: {line}"
         for line in then - now
@@ -281,6 +282,16 @@ def broken(then: Iterable[str], now: Iterable[str]) -> list[str]:
         ):
             stricter.append(f"asked for since: {line}")
     return sorted(gone) + sorted(stricter)
+
+
+def _with_patterns_as_words(then: set[str], now: set[str]) -> set[str]:
+    """A pattern may take the place of a list of words, if it matches them all."""
+    for line in [one for one in now - then if ": must match " in one]:
+        subject, _, pattern = line.partition(": must match ")
+        words = {one for one in then if one.startswith(f"{subject}: takes '")}
+        if words and all(re.search(pattern, one.split("'")[1]) for one in words):
+            now = (now - {line}) | words
+    return now
 
 
 _REFUSED = ": may not be overridden"

@@ -220,7 +220,7 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
-    invariants = {f"I{number}" for number in range(1, 53)}
+    invariants = {f"I{number}" for number in range(1, 55)}
     assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} == invariants
     assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} == invariants | {"liveness"}
     caught = {name for name, *_ in (*CAUGHT, *HALVES)} | set(CAUGHT_IN_STORIES) | set(CAUGHT_IN_LOSSES)

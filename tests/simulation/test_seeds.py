@@ -60,7 +60,7 @@ def test_seeds_play_fleets_of_every_size() -> None:
     met = [shape_of(seed) for seed in range(1, 401)]
     drawn = {shape_of(seed) for seed in range(1, 40001)}
     assert drawn <= set(SHAPES.values())
-    assert drawn >= {one for one in SHAPES.values() if not (one.trait or one.database)}
+    assert drawn >= {one for one in SHAPES.values() if not (one.trait or one.database or one.drilled)}
     assert {one.trait for one in drawn} == {"", *TRAITS}
     sizes = Counter(shape.clusters + shape.vantage_regions for shape in met)
     assert all(count == pytest.approx(100, abs=40) for count in sizes.values())

@@ -29,7 +29,7 @@ class DueOnce(Oracle):
         self.silent_at: dict[ClusterName, float] = {}
 
     def see(self, event: trace.Event) -> None:
-        if self.world.folder is None:
+        if self.world.folder is None or isinstance(event, trace.TargetRead):
             return
         self.silent_at |= {name: event.at for name in self.world.clusters if not self._answers(name)}
         if isinstance(event, trace.Applied) and event.kind == "cron-job" and not event.after:
