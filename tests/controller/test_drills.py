@@ -8,6 +8,7 @@ import pytest
 
 from failover.execution.drills.fold import DrillRecord
 from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.errors import Refused
 from failover.model.policy import Mode, Policy
 from tests.support.database_fleet import (
     CLUSTERS,
@@ -64,6 +65,8 @@ def test_a_region_goes_away_and_comes_back_and_the_next_has_its_turn() -> None:
             [SOUTH, WEST],
             [NORTH],
         )
+        with pytest.raises(Refused, match="will bring its clients back"):
+            await fleet.ask("start", "drain", "north")
         second = await say(fleet, "drill-run")
         assert second["outcome"] == "refused"
         assert "is under way" in second["sentence"]

@@ -51,6 +51,7 @@ from failover.controller.decisions.superseding import (
     taken_over_by,
 )
 from failover.controller.decisions.verbs import Verbs, verb
+from failover.controller.drills.readiness import held_by_a_drill
 from failover.controller.runs.runner import Runner
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
@@ -303,7 +304,7 @@ class Commands:
         # A what-if asks what would happen, not whether it may start.
         guards = () if plan.hypothetical else check_run(plan, situation, actor=actor)
         plan = with_last_deploy(with_overridden(plan, situation, actor=actor), context, actor)
-        refusals = [*plan.refusals, *guards]
+        refusals = [*plan.refusals, *guards, *held_by_a_drill(context, plan, actor)]
         if left_out and len(left_out) == len(plan.applications):
             refusals += left_out
         return announced(plan, (*taken, *taken_over_by(plan, context, wanted))), tuple(refusals)

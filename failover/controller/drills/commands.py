@@ -151,12 +151,17 @@ class DrillCommands:
         if (other := context.journal.drills.under_way) is not None:
             refusals.append(Refusal(code="drill", sentence=f"drill {other.id} is under way"))
         began = replace(began, lags=tuple(self._lags(plan)))
+        conditions = conditions_of(self.status(), context.now().wall.timestamp())
         if plans:
             missing = (one.sentence for one in outcome_of(plan).missing if one.code not in FOR_A_PERSON)
-            faults = (*(one.sentence for one in unsurvived), *missing)
+            found = (
+                *unsurvived,
+                *readiness.of_the_pages(conditions),
+                *readiness.of_the_requests(context, drill, moves, self.seen),
+            )
+            faults = (*(one.sentence for one in found), *missing)
             return Prepared(began=began, answer=answer, refusals=tuple(refusals), faults=faults)
         if not refusals:
-            conditions = conditions_of(self.status(), context.now().wall.timestamp())
             refusals += readiness.of_the_moment(context, drill, conditions)
             refusals += (*_of_the_plan(began, plan, answer), *unsurvived)
             refusals += readiness.of_the_requests(

@@ -107,7 +107,7 @@ class Conductor:
             measurable=measures
             and all(one.seconds is not None for one in recoveries_of(context, runs[0], record.began_at)),
             failing=self._failing(record, runs) if record.turned is None else "",
-            unhealthy="" if warms_up else unhealthy(context),
+            unhealthy="" if warms_up else unhealthy(context, "became"),
             barred=self._barred(runs) if runs else "",
             first=next(iter(losses), "the answer to a loss comes first" * context.deciding),
         )
@@ -120,7 +120,7 @@ class Conductor:
                 return f"run {one.run} has moved away from it too"
         for verdict in filter(None, map(context.judgement.of_cluster, sorted(sources))):
             if verdict.kind.no_longer_serves and (verdict.confirmed or verdict.data_confirmed):
-                return f"{verdict.subject.cluster} is {verdict.kind}"
+                return f"{verdict.subject.cluster} became {verdict.kind}"
         if self._refused is not None and context.now().mono - self._refused[0] > PATIENCE_S:
             return f"its failback is refused: {self._refused[1]}"
         return ""

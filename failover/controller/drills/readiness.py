@@ -9,6 +9,7 @@ from failover.execution.drills.measuring import too_many_failures
 from failover.model.drills import Drill
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import ClusterName, VantageName
+from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.text import short_duration, some
 from failover.model.verdict import VerdictKind
@@ -22,10 +23,7 @@ def of_the_moment(context: Context, drill: Drill, conditions: Iterable[Condition
         yield Refusal(code="paused", sentence=f"automation is paused by {pause.by}")
     for run in context.open_runs():
         yield Refusal(code="busy", sentence=f"run {run.id} is {run.state}")
-    for one in (one for one in conditions if one.severity is Severity.PAGE):
-        yield Refusal(
-            code="paging", sentence=f"something pages: {one.sentence.rstrip('.')}", evidence=(one.code,)
-        )
+    yield from of_the_pages(conditions)
     for domain in dict.fromkeys(one.domain for one in context.history.displacements):
         yield Refusal(code="away", sentence=f"{domain} has not failed back")
     if sentence := unhealthy(context):
@@ -38,12 +36,19 @@ def of_the_moment(context: Context, drill: Drill, conditions: Iterable[Condition
             yield Refusal(code="next-drill", sentence=sentence)
 
 
-def unhealthy(context: Context) -> str:
+def of_the_pages(conditions: Iterable[Condition]) -> Iterator[Refusal]:
+    for one in (one for one in conditions if one.severity is Severity.PAGE):
+        yield Refusal(
+            code="paging", sentence=f"something pages: {one.sentence.rstrip('.')}", evidence=(one.code,)
+        )
+
+
+def unhealthy(context: Context, verb: str = "is") -> str:
     """Names the clusters that are not known to serve well; "" if there are none."""
     fleet = context.policy.fleet
     verdicts = (one for one in context.judgement.verdicts if one.subject.application is None)
     return some(
-        f"{one.subject.cluster} is {one.kind}"
+        f"{one.subject.cluster} {verb} {one.kind}"
         for one in verdicts
         if has_endpoint(fleet, ClusterName(one.subject.cluster))
         and not (one.kind is VerdictKind.HEALTHY or (one.kind is VerdictKind.UNKNOWN and one.serves))
@@ -95,3 +100,17 @@ def of_the_requests(
     if asking and (older := [one for one in reporting if one not in asking]):
         sentence = f"vantage {some(older)} reports, but asks for no application by name: upgrade it"
         yield Refusal(code="older-vantage", sentence=sentence)
+
+
+def held_by_a_drill(context: Context, plan: Plan, actor: str) -> Iterator[Refusal]:
+    """Refuses somebody else's drain of clusters that a drill would bring back."""
+    record = context.journal.drills.under_way
+    if record is None or plan.run_kind is not RunKind.DRAIN or actor == record.actor_of_runs:
+        return
+    own = (run for run in context.runs.values() if run.actor == record.actor_of_runs)
+    if any(set(run.plan.sources).intersection(plan.sources) for run in own):
+        sentence = (
+            f"drill {record.id} has drained {record.began.domain}, and will bring its clients back. `failover drill stop` ends it "
+            f"now; `failover cordon {record.began.domain}` keeps it away"
+        )
+        yield Refusal(code="drill", sentence=sentence)

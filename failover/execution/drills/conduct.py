@@ -71,7 +71,9 @@ def next_move(record: DrillRecord, sight: Sight) -> Move:
         return End()
     drain, last = sight.runs[0], sight.runs[-1]
     if sight.paused and (sight.away or not last.state.final):
-        return Wait("a pause holds it where it is, until `failover resume`")
+        return Wait(
+            f"a pause holds it where it is, until `failover resume`{'; then it turns home' * bool(record.turned)}"
+        )
     if not last.state.final:
         aborts = last is drain and record.turned is not None and last.abort is None
         return Abort(last) if aborts else Wait(f"run {last.id} is {last.state}")

@@ -17,7 +17,7 @@ def ending(record: DrillRecord, runs: Sequence[Run], requests: Requests, strande
     """`stranded`: why it is not home."""
     outcome, sentence = _verdict(record, requests)
     if stranded:
-        before = f"{sentence}; " * (outcome is not DrillOutcome.PASSED)
+        before = f"{sentence}; " * (outcome is not DrillOutcome.PASSED and sentence != stranded)
         outcome, sentence = DrillOutcome.FAILED, f"{before}{record.began.domain} stays away, since {stranded}"
     return DrillEnded(
         id=record.id,
@@ -68,7 +68,7 @@ def broken_promises(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iter
 
 
 def _spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
-    """Each phase of the drain begins where the one before has ended. A step counts for its phase once it is done."""
+    """Each phase of the drain begins where the one before has ended. A phase counts only if all its steps are done."""
     if not runs:
         return
 
@@ -77,13 +77,15 @@ def _spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
 
     drain = runs[0]
     ends: dict[str, float] = {Phase.DECIDE: second(drain.opened_at)}
-    for step in (one for one in drain.plan.steps if drain.steps[one.id].state is StepState.DONE):
+    unfinished = {one.phase for one in drain.plan.steps if drain.steps[one.id].state is not StepState.DONE}
+    ends |= {"unfinished": second(drain.closed_at)} if unfinished and drain.closed_at else {}
+    for step in (one for one in drain.plan.steps if one.phase not in unfinished):
         waits_for_ttl = step.phase is Phase.DNS_EFFECTIVE and not isinstance(step, ChangeRecordsStep)
         phase = Phase.RELEASE if waits_for_ttl else step.phase
         ends[phase] = max(ends.get(phase, 0.0), second(drain.steps[step.id].since))
     moved = [one.seconds for one in (record.measured.recoveries if record.measured else ()) if one.seconds]
     ends |= {"clients-moved": max(moved)} if moved else {}
-    ends |= {"hold": second(runs[1].opened_at)} if len(runs) > 1 and record.measured is not None else {}
+    ends |= {"hold": second(runs[1].opened_at)} if len(runs) > 1 else {}
     ends |= {"failback": second(runs[-1].closed_at)} if len(runs) > 1 and runs[-1].closed_at else {}
     begin = 0.0
     for name, end in sorted(ends.items(), key=lambda one: one[1]):

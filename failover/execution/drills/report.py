@@ -21,6 +21,8 @@ from failover.model.journal import JournalEntry
 from failover.model.text import capitalised, some
 
 UNDER_WAY, INCIDENT = "under way", "incident"
+PLANNED = "only planned"
+"""A drill of the way `plan` that has passed. It must not read as one that moved clients."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -208,7 +210,9 @@ def _past(history: DrillHistory) -> Iterator[Past]:
             id=one.id,
             at=one.began_at,
             domain=one.began.domain,
-            outcome=outcome_of(one),
+            outcome=PLANNED
+            if one.began.drill.how is How.PLAN and one.outcome == "passed"
+            else outcome_of(one),
             sentence=sentence_of(one),
             worst=_worst(_promises(one)),
         )
@@ -248,9 +252,9 @@ def _unproven(record: DrillRecord, promises: Sequence[Promise]) -> Iterator[str]
         return
     if began.drill.how is How.PLAN:
         yield "Nothing moved: a plan does not show that pods start, names change or clients follow, nor how long that takes."
-        yield "Nothing failed, so nothing had to be detected."
+        yield "It made no outage, so nothing had to be detected."
         return
-    yield "Nothing failed, so nothing had to be detected. The time of detection is predicted from the policy's timings."
+    yield "A drill makes no outage, so it plays no detection. The time of detection is predicted from the policy's timings."
     if record.measured is None:
         yield f"It {'ended before clients were' if ended else 'has not yet been'} measured, so it shows no promise to be kept."
     else:

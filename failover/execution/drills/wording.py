@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Sequence
 
-from failover.execution.drills.report import INCIDENT, DrillReport, Past, Promise
+from failover.execution.drills.report import INCIDENT, PLANNED, DrillReport, Past, Promise
 from failover.model.drills import DrillOutcome, Requests
 from failover.model.text import counted
 
@@ -17,6 +17,7 @@ PHASES = {
     "dns-effective": "new answers served",
     "release": "TTL over, old replicas stopped",
     "clients-moved": "last vantage served elsewhere",
+    "unfinished": "until the drain ended incomplete",
     "hold": "held away",
     "failback": "brought back",
 }
@@ -92,4 +93,6 @@ def tally(year: Sequence[Past]) -> str:
 
 def notable(made: DrillReport) -> list[Past]:
     """Real incidents, and the other drills that did not pass."""
-    return [one for one in made.year if one.outcome != DrillOutcome.PASSED and one.id != made.id]
+    return [
+        one for one in made.year if one.outcome not in (DrillOutcome.PASSED, PLANNED) and one.id != made.id
+    ]
