@@ -25,6 +25,7 @@ from failover.lab.topology import (
     Lab,
     credentials_path,
     member_host,
+    ttl_s,
     workload_names,
     write_policies,
 )
@@ -203,7 +204,7 @@ class LabProcesses:
         records = [
             {
                 "name": f"{app.name}.{ZONE}.",
-                "ttl": 5,
+                "ttl": ttl_s(self.lab),
                 "values": sorted(one.address for one in self.lab.first_clusters(app)),
             }
             for app in self.lab.applications

@@ -9,6 +9,8 @@ from typing import Any
 import yaml
 
 from failover.lab.etcd import LabSite
+from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION, CLOUDFLARE_ZONE
+from failover.model.records import CAPABILITIES
 from failover.web.tokens import token_digest
 
 ZONE = "lab.test"
@@ -300,7 +302,16 @@ def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]
     if provider == "route53":
         own = {"hostedZone": "Z0FAILOVERLAB", **({"prepare": True} if lab.prepare else {})}
         return {**common, **access, **own}
+    if provider == "cloudflare":
+        return {**common, **access, "zoneId": CLOUDFLARE_ZONE, "fence": "best-effort"}
+    if provider == "azure":
+        return {**common, **access, "subscription": AZURE_SUBSCRIPTION, "resourceGroup": AZURE_GROUP}
     return {**common, **access, "project": "failover-lab", "managedZone": "lab"}
+
+
+def ttl_s(lab: Lab, wanted_s: int = 5) -> int:
+    """The TTL of a name: short, as far as the lab's providers allow it."""
+    return max(wanted_s, *(CAPABILITIES[one].minimum_ttl for one in lab.dns))
 
 
 def member_name(cluster: str) -> str:
@@ -317,7 +328,7 @@ def _database(lab: Lab) -> dict[str, Any]:
         {"cluster": one, "namespace": DATABASE, "name": member_name(one), "host": member_host(one)}
         for one in lab.members
     ]
-    name = {"name": f"{DATABASE}.{ZONE}", "zone": lab.zone_names()[0], "ttl": "2s"}
+    name = {"name": f"{DATABASE}.{ZONE}", "zone": lab.zone_names()[0], "ttl": f"{ttl_s(lab, 2)}s"}
     return {"driver": "cloudnative-pg", "members": members, "promote": "person", "dns": name}
 
 
@@ -357,7 +368,7 @@ def _name(lab: Lab, one: LabApplication) -> dict[str, Any]:
     if lab.steer:
         return {"name": name, **({"zones": zones} if zones[1:] else {"zone": zones[0]}), "steer": True}
     weights = {"weights": True} if lab.weights else {}
-    return {"name": name, "zones": zones, "type": "A", "ttl": "5s", "publish": "all", **weights}
+    return {"name": name, "zones": zones, "type": "A", "ttl": f"{ttl_s(lab)}s", "publish": "all", **weights}
 
 
 def _window(weights: dict[str, int], now: datetime) -> dict[str, Any]:

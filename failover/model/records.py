@@ -319,6 +319,8 @@ class ZoneCapabilities:
     takes out by a check of its own (`prepare`). `steers`: it has routing records, which `steer` switches
     off and on. `minimum_ttl` in seconds. `values_max`, `weighted_max`: values of one plain and of one weighted record set, 0
     where only the atomic change bounds them; `raisable`: a project may have a quota of its own instead.
+    `compares`: the provider refuses a whole change if any of its records differs from what was read. `fence_inferred`: its
+    documents do not promise that it refuses a stale fence, so the zone must say `fence`.
     """
 
     provider: str
@@ -337,6 +339,8 @@ class ZoneCapabilities:
     health_checked: bool = False
     steers: bool = False
     serial: bool = True
+    compares: bool = True
+    fence_inferred: bool = False
 
     @property
     def http_api(self) -> bool:
@@ -397,6 +401,31 @@ CAPABILITIES = {
         weighted_max=100,
         raisable=True,
         steers=True,
+    ),
+    "cloudflare": ZoneCapabilities(
+        provider="cloudflare",
+        record_types=WIRE_TYPES,
+        required=("zoneId",),
+        optional=("credentialsFile", "endpoint", "requestsPerSecond"),
+        weights=False,
+        atomic_names=45,  # 200 records a batch on the free plan; an address and its remembered comment are two
+        atomic_bytes=950,  # 95 short addresses
+        minimum_ttl=60,
+        serial=False,
+        compares=False,
+        fence_inferred=True,
+    ),
+    "azure": ZoneCapabilities(
+        provider="azure",
+        record_types=WIRE_TYPES,
+        required=("subscription", "resourceGroup"),
+        optional=("credentialsFile", "endpoint", "requestsPerSecond"),
+        weights=False,
+        atomic_names=10,  # a request each, and all under one permit
+        atomic_bytes=30_000,
+        values_max=20,
+        serial=False,
+        compares=False,
     ),
 }
 """The table of DNS providers. The schema, the checks of a policy, the planner and `dnszones.open_zone` all read it."""

@@ -24,6 +24,9 @@ class NameServer:
     port: int = 53
 
 
+BEST_EFFORT, SELFTESTED = "best-effort", "selftested"
+"""The values of a zone's `fence`."""
+
 ZONE_PATIENCE_S, ZONE_PATIENCE_BESIDE_S = 600.0, 120.0
 """The second where another provider holds the zone as well: it serves meanwhile, and a repair catches this one up."""
 
@@ -40,6 +43,8 @@ class Zone:
     `requests_per_s`: what the account may send, of which a part is kept for failovers; 0: the provider's own default.
     `prepare`: health-checked records beside the plain path (Route 53). `credentials_expire`: ISO date, "" for never.
     `patience_s`: how long a run waits for a provider that answers nothing, before it goes on without it.
+    Cloudflare: `hosted_zone` is the zone's id. Azure: `subscription` and `resource_group`.
+    `fence`: BEST_EFFORT or SELFTESTED where the provider does not promise to refuse a stale change, else "".
     """
 
     name: ZoneName
@@ -61,6 +66,9 @@ class Zone:
     prepare: bool = later(False)
     credentials_expire: str = later("")
     patience_s: float = later(ZONE_PATIENCE_S)
+    subscription: str = later("")
+    resource_group: str = later("")
+    fence: str = later("")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

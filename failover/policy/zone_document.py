@@ -41,10 +41,20 @@ class ZoneSpec(Document):
     managed_zone: Line = Field(
         "", max_length=64, description="`clouddns`, required: name of the managed zone."
     )
+    zone_id: Line = Field("", max_length=32, description="`cloudflare`, required: id of the zone.")
+    subscription: Line = Field("", max_length=64, description="`azure`, required: id of the subscription.")
+    resource_group: Line = Field(
+        "", max_length=90, description="`azure`, required: the zone's resource group."
+    )
+    fence: Literal["best-effort", "selftested"] | None = Field(
+        None,
+        description="Required where the provider does not promise to refuse a stale controller's change, as at `cloudflare`. "
+        "`best-effort` accepts that. `selftested` says that `failover dns selftest` has seen the refusal in this zone.",
+    )
     credentials_file: Line = Field(
         "",
-        description="`route53`: shared credentials file; `clouddns`: service account file. Mode 0600. Default: the "
-        "credentials that the provider's SDK finds by itself.",
+        description="`route53`: shared credentials file; `clouddns`: service account file; `cloudflare`: API token; "
+        "`azure`: service principal as JSON. Mode 0600. Default: the credentials of the environment.",
     )
     profile: Line = Field("", max_length=128, description="`route53`: profile of the credentials file.")
     credentials_expire: Line = Field(
@@ -54,13 +64,13 @@ class ZoneSpec(Document):
     endpoint: Line = Field(
         "",
         max_length=256,
-        description="`route53`, `clouddns`: HTTPS URL of the API, where it is not the provider's public one.",
+        description="All but `rfc2136`: HTTPS URL of the API, where it is not the provider's public one.",
     )
     requests_per_second: float = Field(
         0.0,
         ge=0,
         le=10_000,
-        description="`route53`, `clouddns`: requests that the account may send. 0 means 10. Failovers have 40 % of the burst "
+        description="All but `rfc2136`: requests that the account may send. 0 means 10, and 1 at `cloudflare`. Failovers have 40 % of the burst "
         "to themselves.",
     )
     resolvers: list[NameServerDocument] = Field(

@@ -8,6 +8,7 @@ import pytest
 from tests.servers.bind import BindPair
 
 from .ministack import LACKS, MinistackWorld, run_ministack
+from .vendor_worlds import VENDOR_WORLDS
 from .worlds import (
     BindWorld,
     CloudDNSWorld,
@@ -15,6 +16,7 @@ from .worlds import (
     LabWorld,
     LaggingWorld,
     PairWorld,
+    ProviderWorld,
     Route53World,
     SimulatedWorld,
     TwinWorld,
@@ -47,10 +49,11 @@ def ministack(others_tier: None, tmp_path_factory: pytest.TempPathFactory) -> It
     params=[
         *("twin", "simulated", "lab", "bind", "knot", "bind_knot", "powerdns", "powerdns_lmdb"),
         *("route53", "ministack", "clouddns"),
+        *VENDOR_WORLDS,
     ]
 )
 async def world(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[World]:
-    made: TwinWorld | LabWorld | PairWorld | Route53World | CloudDNSWorld | MinistackWorld
+    made: TwinWorld | LabWorld | PairWorld | ProviderWorld | MinistackWorld
     if request.param == "bind":
         made = request.getfixturevalue("bind_world")
     elif request.param in ("knot", "bind_knot", "powerdns", "powerdns_lmdb"):
@@ -66,11 +69,13 @@ async def world(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator
     await made.close()
 
 
-def make_world(name: str, folder: Path) -> TwinWorld | LabWorld | Route53World | CloudDNSWorld:
+def make_world(name: str, folder: Path) -> TwinWorld | LabWorld | ProviderWorld:
     """A world that needs no program of others: a zone in memory, the lab's name servers, or our imitation of a provider's API."""
     if name in ("twin", "simulated"):
         return TwinWorld() if name == "twin" else SimulatedWorld()
-    return {"lab": LabWorld, "route53": Route53World, "clouddns": CloudDNSWorld}[name](folder)
+    return {"lab": LabWorld, "route53": Route53World, "clouddns": CloudDNSWorld, **VENDOR_WORLDS}[name](
+        folder
+    )
 
 
 @pytest.fixture(params=["twin", "simulated", "lab"])
@@ -82,7 +87,7 @@ async def faulty(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterato
     await made.close()
 
 
-@pytest.fixture(params=["twin", "simulated", "lab", "route53", "clouddns"])
+@pytest.fixture(params=["twin", "simulated", "lab", "route53", "clouddns", *VENDOR_WORLDS])
 async def lagging(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[LaggingWorld]:
     made = make_world(request.param, tmp_path)
     await made.start()

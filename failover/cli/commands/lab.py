@@ -47,7 +47,7 @@ def lab_up(
         typer.Option(
             "--dns",
             metavar="PROVIDER",
-            help="The zone's provider: rfc2136 (by default), route53, clouddns; given again, several side by side.",
+            help="The zone's provider: rfc2136 (by default), route53, clouddns, cloudflare, azure; given again, several side by side.",
         ),
     ] = None,
     weights: Annotated[
@@ -129,7 +129,7 @@ def lab_fault(
         str,
         typer.Argument(
             metavar="TARGET",
-            help="A domain; vantage:domain for a path; primary or secondary for a name server; rfc2136, route53 or clouddns "
+            help="A domain; vantage:domain for a path; primary or secondary for a name server; a provider, such as route53, "
             "for a DNS provider.",
         ),
     ],

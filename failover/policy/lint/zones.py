@@ -27,7 +27,15 @@ def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
 def _place(spec: Any) -> tuple[object, ...]:
     """Where a zone is written. Two documents with one apex at different providers are different places."""
     primary = (spec.primary.address, spec.primary.port) if spec.primary is not None else ()
-    where = (spec.hosted_zone, spec.project, spec.managed_zone, *primary)
+    where = (
+        spec.hosted_zone,
+        spec.project,
+        spec.managed_zone,
+        spec.zone_id,
+        spec.subscription,
+        spec.resource_group,
+        *primary,
+    )
     return (absolute_name(spec.apex), spec.provider, *where)
 
 
@@ -49,6 +57,7 @@ def _zone(item: Parsed) -> Iterator[Problem]:
     if spec.patience is not None and not 30 <= spec.patience <= 3600:
         yield item.marked.problem(("spec", "patience"), "must be between 30s and 1h")
     yield from _fields(item)
+    yield from _fence(item)
     yield from check_path(item, ("spec", "tsigKeyFile"), spec.tsig_key_file)
     yield from check_path(item, ("spec", "credentialsFile"), spec.credentials_file)
     yield from _endpoint(item)
@@ -75,8 +84,19 @@ def _fields(item: Parsed) -> Iterator[Problem]:
     for name, value in written.items():
         if value and name not in (*provider.required, *provider.optional):
             owners = [one.provider for one in CAPABILITIES.values() if name in (*one.required, *one.optional)]
-            sentence = f"does not apply to {spec.provider}, only to {' and '.join(owners)}"
+            sentence = f"does not apply to {spec.provider}, only to {' and '.join(filter(None, (', '.join(owners[:-1]), owners[-1])))}"
             yield item.marked.problem(("spec", name), sentence)
+
+
+def _fence(item: Parsed) -> Iterator[Problem]:
+    """A zone whose fence rests on an inference says so."""
+    spec = item.document.spec
+    if CAPABILITIES[spec.provider].fence_inferred and spec.fence is None:
+        yield item.marked.problem(
+            ("spec",),
+            f"fence is missing: {spec.provider} does not promise to refuse a stale change. Write `fence: best-effort`, and "
+            f"`fence: selftested` once `failover dns selftest {item.document.metadata.name}` has passed",
+        )
 
 
 def _endpoint(item: Parsed) -> Iterator[Problem]:

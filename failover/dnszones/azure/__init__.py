@@ -1,0 +1,1 @@
+"""Azure, through its SDKs: the extra `failover[azure]`."""

@@ -1,0 +1,1 @@
+"""Cloudflare, through its SDK: the extra `failover[cloudflare]`."""

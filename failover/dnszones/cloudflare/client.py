@@ -1,0 +1,147 @@
+"""Requests to Cloudflare's API: the token, the limits, and its errors as ours. The SDK never repeats a request."""
+
+import math
+import os
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from failover.dnszones.http.extras import import_extra
+from failover.dnszones.http.last_check import CONNECT_MAX_S
+from failover.dnszones.http.sdk_errors import error_without_answer
+from failover.model.errors import (
+    Conflict,
+    LocalFault,
+    NotFound,
+    OutcomeUnknown,
+    Rejected,
+    TargetError,
+    Throttled,
+    Unavailable,
+)
+from failover.model.zones import Zone
+from failover.secret_files import read_private_file
+
+API = "https://api.cloudflare.com/client/v4"
+REQUESTS_PER_S, BURST = 1.0, 100.0
+"""At most 400 requests in five minutes. Cloudflare allows a user 1,200, and then refuses all for five minutes."""
+
+LOCKED_OUT_S = 300.0
+CONFLICTS = frozenset({81044, 81053, 81054, 81057, 81058})
+"""A record is gone, stands in the way, or exists already."""
+
+BAD_TOKENS = frozenset({6003, 6111, 9106, 9109, 10000})
+"""Cloudflare gives some of these with status 400."""
+
+
+class CloudflareClient:
+    """The SDK's client for one document of the policy. It blocks: call it through `Requests`.
+
+    `last_check`: called right before any request but a GET leaves.
+    """
+
+    def __init__(self, entry: Zone, *, last_check: Callable[[], None]) -> None:
+        self._entry, self._last_check = entry, last_check
+        self._where = f"zone {entry.name}"
+        self._sdk: Any = None
+        self._quiet_until, self._throttled = 0.0, ""
+
+    def ask(self, request: Callable[[Any], Any], *, changes: bool = False) -> Mapping[str, Any]:
+        """One request, as `lambda sdk: sdk.zones.with_raw_response.get(…)`. Returns the whole answer, with its `result`.
+
+        Raises TargetError only. After a 429, nothing is sent for as long as Cloudflare has asked.
+        """
+        target = self._entry.name
+        cloudflare, httpx = self._import("cloudflare"), self._import("httpx")
+        if (left_s := self._quiet_until - time.monotonic()) > 0:
+            sentence = f"{self._throttled}; nothing is sent for {math.ceil(left_s)} s"
+            raise Throttled(sentence, target=target, retry_after_s=left_s, account=False)
+        sdk = self._open()
+        try:
+            response = request(sdk).http_response
+            answer = response.json()
+            if answer["success"] is True and answer["result"] is not None:
+                return dict(answer)
+        except cloudflare.APIStatusError as error:
+            response = error.response
+        except (cloudflare.CloudflareError, httpx.HTTPError, ValueError, KeyError, TypeError) as error:
+            cause = error.__cause__ if isinstance(error.__cause__, Exception) else error
+            if isinstance(cause, TargetError):
+                raise cause from None
+            raise error_without_answer(
+                cause,
+                "Cloudflare",
+                not_sent=isinstance(cause, httpx.ConnectError | httpx.ConnectTimeout | httpx.PoolTimeout),
+                sent_changes=changes,
+                where=self._where,
+                target=target,
+            ) from None
+        raise self._refusal(response, changes=changes)
+
+    def _import(self, module: str) -> Any:
+        return import_extra(module, "cloudflare", where=self._where, target=self._entry.name)
+
+    def _open(self) -> Any:
+        sdk = self._sdk  # another thread may reset it meanwhile
+        if sdk is None:
+            entry, httpx, token = self._entry, self._import("httpx"), self._token()
+            sdk = self._import("cloudflare").Cloudflare(
+                api_token=token,
+                base_url=entry.endpoint or API,
+                max_retries=0,
+                timeout=httpx.Timeout(entry.timeout_s, connect=min(entry.timeout_s, CONNECT_MAX_S)),
+                http_client=httpx.Client(event_hooks={"request": [self._before_request]}),
+            )
+            # The SDK prefers a global key of the environment to the token.
+            sdk.api_key = sdk.api_email = sdk.user_service_key = None
+            self._sdk = sdk
+        return sdk
+
+    def _token(self) -> str:
+        file = self._entry.credentials_file
+        if file:
+            token = read_private_file(Path(file), "token file").decode(errors="replace").strip()
+        else:
+            token = os.environ.get("CLOUDFLARE_API_TOKEN", "").strip()
+        if len(token.split()) != 1 or not (token.isascii() and token.isprintable()):
+            raise LocalFault(
+                f"{self._where}: {file or 'CLOUDFLARE_API_TOKEN'} holds no API token: put the token, and nothing else, into "
+                "the zone's credentialsFile",
+                target=self._entry.name,
+            )
+        return token
+
+    def _before_request(self, request: Any) -> None:
+        if request.method != "GET":
+            self._last_check()
+
+    def _refusal(self, response: Any, *, changes: bool) -> TargetError:
+        status, target = response.status_code, self._entry.name
+        codes, reason = _reasons(response)
+        said = f"{self._where}: Cloudflare answers {status}: {reason}"
+        if status == 429:
+            after = response.headers.get("Retry-After", "")
+            wait_s = min(float(after), LOCKED_OUT_S) if after.isdecimal() else LOCKED_OUT_S
+            self._quiet_until, self._throttled = time.monotonic() + wait_s, said
+            return Throttled(said, target=target, retry_after_s=wait_s)
+        if status in (401, 403) or codes & BAD_TOKENS:
+            self._sdk = None  # read the token again: somebody may correct the file
+            return LocalFault(f"{said}. The token has expired, or lacks a right", target=target)
+        if status >= 500 or status == 408 or not codes:
+            if changes:
+                return OutcomeUnknown(f"{said}; the change may have been made", target=target)
+            return Unavailable(said, target=target)
+        if codes & CONFLICTS:
+            return Conflict(said, target=target)
+        return (NotFound if status == 404 else Rejected)(said, target=target)
+
+
+def _reasons(response: Any) -> tuple[set[int], str]:
+    """The codes and messages of an answer's `errors`."""
+    try:
+        errors = {int(one["code"]): str(one["message"]).rstrip(".") for one in response.json()["errors"]}
+    except (ValueError, KeyError, TypeError):
+        errors = {}
+    reason = "; ".join(f"{message} (code {code})" for code, message in errors.items())
+    return set(errors), reason[:300] or "no reason is given"

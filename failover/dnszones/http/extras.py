@@ -1,0 +1,17 @@
+"""Imports a vendor's SDK that is an extra of this package."""
+
+from importlib import import_module
+from typing import Any
+
+from failover.model.errors import LocalFault
+
+
+def import_extra(module: str, extra: str, *, where: str, target: str) -> Any:
+    """The module. Raises LocalFault with the command that installs it."""
+    try:
+        return import_module(module)
+    except ImportError as error:
+        raise LocalFault(
+            f"{where}: the provider's SDK is not installed ({error}): run `pip install failover[{extra}]`",
+            target=target,
+        ) from None
