@@ -55,7 +55,7 @@ class OpenPorts:
         ports = self.ports
         self.prober.allow(policy.fleet.probe_allow_cidrs)
         clusters, problems = open_clusters(policy, ports.clock, ports.clusters)  # type: ignore[arg-type]
-        zones = open_zones(policy, ports.clock, ports.zones)
+        zones = open_zones(policy, ports.clock, ports.zones, store=ports.store)
         await self.databases.follow(policy, clusters)
         new = {name: sentence for name, sentence in problems.items() if ports.closed.get(name) != sentence}
         _tell_closed(ports.telemetry, ports.clock.now().wall, new)
@@ -102,7 +102,7 @@ async def open_ports(
     store = await open_store(state, clock)
     teller = telemetry or SilentTelemetry()
     clusters, problems = open_clusters(policy, clock)
-    zones = open_zones(policy, clock)
+    zones = open_zones(policy, clock, store=store)
     databases = OpenDrivers(clock)
     await databases.follow(policy, clusters)
     _tell_closed(teller, clock.now().wall, problems)

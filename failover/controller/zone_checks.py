@@ -101,7 +101,9 @@ def _row(
         "zone": str(entry.name),
         "provider": entry.provider,
         "apex": entry.apex,
-        "can": ", ".join([*can, f"{able.atomic_names} names at once"]),
+        "can": "members on or off, best-effort fence"
+        if able.switch
+        else ", ".join([*can, f"{able.atomic_names} names at once"]),
         "applications": len(applications),
         "names": [to_plain(item) for item in state.record_sets] if state else [],
         "fences": [item.text for item in state.fences] if state else [],

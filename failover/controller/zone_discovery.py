@@ -7,6 +7,7 @@ from typing import Any
 
 from failover.controller.clock import SystemClock
 from failover.controller.state.observed import zone_names
+from failover.controller.switch_checks import discover_switch
 from failover.controller.zone_checks import chosen_zones
 from failover.dnszones import open_zone
 from failover.dnszones.adapter import ZoneAdapter
@@ -16,6 +17,7 @@ from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.neighbours import delegation_of, owner_sentences
 from failover.dnszones.steering.members import Steering, clusters_by_identifier, endpoints_of
 from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
+from failover.dnszones.switches.zone import SwitchZone
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.members import Routing
@@ -55,6 +57,8 @@ async def discover(policy: Policy, zone: str) -> Row:
     opened = open_zone(entry, mono=lambda: SystemClock().now().mono)
     opened.follow(policy)
     try:
+        if isinstance(opened, SwitchZone):
+            return await discover_switch(policy, opened)
         if isinstance(opened, ProviderZone):
             listed, notes = await opened.list_all(), list[str]()
             checks = await opened.checks_of([one for item in listed.values() for one in item.routed])

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from failover.controller.scratch_zone import ADDRESSES, Displaced, ScratchZone
+from failover.controller.switch_checks import selftest_switch
 from failover.controller.zone_checks import chosen_zones
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.steering.routing_records import RoutingRecord
@@ -16,7 +17,7 @@ from failover.model.errors import Conflict, FencedOff, Rejected, TargetError, Th
 from failover.model.ids import Epoch
 from failover.model.members import Routing
 from failover.model.policy import Policy
-from failover.model.records import FenceRecord, RecordSet
+from failover.model.records import CAPABILITIES, FenceRecord, RecordSet
 from failover.model.scratch_names import scratch_root
 from failover.model.text import counted, without_name
 from failover.planner.records.switching import with_weights
@@ -37,7 +38,7 @@ BY_CHECK = ("a member goes off by the failing check", "without that check it com
 
 
 class Result(StrEnum):
-    """`UNKNOWN`: it could not be seen. `SKIPPED`: nothing in the policy relies on it."""
+    """`UNKNOWN`: it could not be seen. `SKIPPED`: nothing in the policy relies on it, or only a drill can try it."""
 
     HOLDS = "holds"
     FAILS = "fails"
@@ -57,6 +58,8 @@ async def selftest(
     Raises UsageError for an unknown zone, and TargetError if the zone cannot be read or cleared at the beginning.
     """
     (entry,) = chosen_zones(policy, [zone])
+    if CAPABILITIES[entry.provider].switch:
+        return await selftest_switch(policy, entry)
     scratch = ScratchZone(policy, entry)
     try:
         left = await scratch.remove(of_others=True)

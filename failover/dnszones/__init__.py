@@ -8,20 +8,26 @@ from collections.abc import Callable, Mapping
 from importlib import import_module
 
 from failover.dnszones.adapter import ZoneAdapter
+from failover.dnszones.switches.zone import SwitchZone
 from failover.model.errors import LocalFault
 from failover.model.ids import ZoneName
 from failover.model.policy import Policy
-from failover.model.ports import Clock, DNSZone
+from failover.model.ports import Clock, DNSZone, Store
 from failover.model.records import CAPABILITIES
 from failover.model.zones import Zone
 
 
 def open_zones(
-    policy: Policy, clock: Clock, already: Mapping[ZoneName, DNSZone] | None = None
+    policy: Policy,
+    clock: Clock,
+    already: Mapping[ZoneName, DNSZone] | None = None,
+    *,
+    store: Store | None = None,
 ) -> dict[ZoneName, DNSZone]:
     """An adapter for every zone of the policy. Nothing is sent and no key is read until the first use.
 
-    `already`: open adapters. One whose zone has not changed is used again.
+    `already`: open adapters. One whose zone has not changed is used again. `store`: where switches keep their
+    resting states; without it they can only be read.
     Raises LocalFault for an unknown provider.
     """
     zones: dict[ZoneName, DNSZone] = {}
@@ -32,6 +38,8 @@ def open_zones(
         else:
             adapter = open_zone(zone, mono=lambda: clock.now().mono)
         adapter.follow(policy)
+        if isinstance(adapter, SwitchZone):
+            adapter.memory.store = store
         zones[zone.name] = adapter
     return zones
 
@@ -46,5 +54,7 @@ def open_zone(zone: Zone, *, mono: Callable[[], float]) -> ZoneAdapter:
             f"zone {zone.name}: the provider {zone.provider!r} is unknown; use one of {', '.join(CAPABILITIES)}",
             target=zone.name,
         )
+    if CAPABILITIES[zone.provider].switch:
+        return SwitchZone(zone, mono=mono)
     adapter: type[ZoneAdapter] = import_module(f"{__name__}.{zone.provider}.zone").ADAPTER
     return adapter(zone, mono=mono)

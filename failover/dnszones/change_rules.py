@@ -87,7 +87,7 @@ def _refuse_unsafe_weights(zone: Zone, after: RecordSet, what: str) -> None:
     if not after.weights:
         return
     able = CAPABILITIES[zone.provider]
-    if not able.weights:
+    if not (able.weights or able.switch):
         raise Rejected(
             f"{what}: {zone.provider} has no weighted records; use a subset of the addresses for a share of the traffic",
             target=zone.name,

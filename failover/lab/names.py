@@ -21,6 +21,8 @@ from failover.lab.providers.checkers import Checkers
 from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.shared import ProviderFaults
+from failover.lab.providers.switch_fakes import SWITCH_FAKES
+from failover.lab.providers.switches import SwitchFake
 from failover.lab.refusals import refusal_line
 
 CHECKED_EVERY_S = 1.0
@@ -28,7 +30,7 @@ CHECKED_EVERY_S = 1.0
 ALIAS_TTL = 2
 
 CHECKING: set[asyncio.Task[None]] = set()
-Provider = list[NameServer] | Route53Fake | CloudDNSFake
+Provider = list[NameServer] | Route53Fake | CloudDNSFake | SwitchFake
 
 
 async def serve(config: dict[str, Any], control: Path) -> None:
@@ -79,6 +81,8 @@ async def _start(config: dict[str, Any], one: dict[str, Any]) -> Provider:
     """Start one provider with the lab's records, and write the credentials file that its clients need."""
     if one["provider"] == "rfc2136":
         return await _start_servers(config, one["ports"])
+    if one["provider"] in SWITCH_FAKES:
+        return await _start_switch(config, one)
     credentials = Path(one["credentials"])
     fake: Route53Fake | CloudDNSFake
     if one["provider"] == "route53":
@@ -104,6 +108,14 @@ async def _start(config: dict[str, Any], one: dict[str, Any]) -> Provider:
         fake.name_servers.lag_s = 0.3  # only for changes: the first records are served at once
     credentials.unlink(missing_ok=True)
     fake.write_credentials(credentials)
+    return fake
+
+
+async def _start_switch(config: dict[str, Any], one: dict[str, Any]) -> SwitchFake:
+    fake = SWITCH_FAKES[one["provider"]](config["apex"], ports=one["ports"])
+    await fake.start(one["api_port"])
+    fake.put(*one["owner_records"])
+    fake.write_credentials(Path(one["credentials"]))
     return fake
 
 

@@ -4,6 +4,8 @@ from collections.abc import Iterator
 from itertools import cycle
 from typing import Any
 
+from failover.lab.providers.switch_fakes import SWITCH_FAKES
+from failover.lab.providers.switches import Place
 from failover.lab.topology import ZONE, Lab, LabCluster
 
 WEIGHTS = (50, 30, 20)
@@ -18,6 +20,9 @@ def owner_records(lab: Lab, provider: str) -> list[dict[str, Any]]:
     if not lab.steer:
         return []
     names = [f"{application.name}.{ZONE}." for application in lab.applications]
+    if provider in SWITCH_FAKES:
+        places = [Place(one.name, one.address) for one in lab.clusters]
+        return [SWITCH_FAKES[provider].written(name, places) for name in names]
     if provider == "route53":
         return [_alias(lab, name, cluster, weight) for name in names for cluster, weight in _weighted(lab)]
     items = [{"weight": weight / 100, "rrdatas": [cluster.address]} for cluster, weight in _weighted(lab)]

@@ -177,6 +177,10 @@ def dns_of(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[st
     for name in chosen:
         if name not in CAPABILITIES:
             raise ScenarioError(f"there is no DNS provider {name!r}; there are {', '.join(CAPABILITIES)}")
+        if CAPABILITIES[name].switch:
+            raise ScenarioError(
+                f"{name} is a switch, and has a scenario: `failover lab run region-loss-{name}`"
+            )
         if weights and not CAPABILITIES[name].weights:
             raise ScenarioError(f"{name} has no weighted records; leave out --weights, or take another")
         if steer and not CAPABILITIES[name].weights:

@@ -10,6 +10,7 @@ import yaml
 
 from failover.lab.etcd import LabSite
 from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION, CLOUDFLARE_ZONE
+from failover.lab.providers.switch_fakes import SWITCH_FAKES
 from failover.model.records import CAPABILITIES
 from failover.web.tokens import token_digest
 
@@ -299,6 +300,16 @@ def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]
         "credentialsFile": str(credentials_path(folder, provider)),
         "endpoint": f"http://127.0.0.1:{lab.dns_api_ports[number]}",
     }
+    if provider in SWITCH_FAKES:
+        fields = SWITCH_FAKES[provider].zone_fields(access.pop("endpoint"))
+        return {
+            "apex": ZONE,
+            "provider": provider,
+            "fence": "best-effort",
+            "timeout": "2s",
+            **access,
+            **fields,
+        }
     if provider == "route53":
         own = {"hostedZone": "Z0FAILOVERLAB", **({"prepare": True} if lab.prepare else {})}
         return {**common, **access, **own}

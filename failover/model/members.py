@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TypeAlias
 
+from failover.model.codec import later
+
 Weight: TypeAlias = int | float
 """A float where the provider takes fractions."""
 
@@ -14,6 +16,8 @@ class Routing(StrEnum):
     WEIGHTED = "weighted"
     LATENCY = "latency"
     FAILOVER = "failover"
+    SWITCHED = "switched"
+    """At a switch: a member has its owner's weight, or is off."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +51,8 @@ class Member:
     records: tuple[MemberRecord, ...]
     foreign: bool = False
     secondary: bool = False
+    rank: int = later(0)
+    """At a switch: of the members that are on, only those with the lowest rank get clients."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -97,7 +97,13 @@ class RecordSet:
         on = tuple(value for value, weight in zip(self.values, self.weights, strict=True) if weight)
         if self.routing is Routing.FAILOVER:
             return tuple(value for value in on if not self.is_standby(value)) or on
+        if self.routing is Routing.SWITCHED:
+            return self._first_in_rank(on)
         return on
+
+    def _first_in_rank(self, values: tuple[str, ...]) -> tuple[str, ...]:
+        ranks = {one.value: one.rank for one in self.members if one.value in values}
+        return tuple(value for value in values if ranks[value] == min(ranks.values()))
 
     @property
     def has_owners_weights(self) -> bool:
@@ -119,6 +125,9 @@ class RecordSet:
         """Whether a value gets clients only in the place of others: it rests at weight 0, or is a secondary."""
         if self.routing in (Routing.FAILOVER, Routing.LATENCY):
             return any(one.secondary for one in self.members if one.value == value)
+        if self.routing is Routing.SWITCHED:
+            first = self._first_in_rank(tuple(filter(self.resting_weight, self.values)))
+            return value in self.values and value not in first
         return bool(self.weights) and value in self.values and not self.resting_weight(value)
 
     def shares(self, replicas: Mapping[str, int] | None = None) -> dict[str, Fraction]:
@@ -321,6 +330,7 @@ class ZoneCapabilities:
     where only the atomic change bounds them; `raisable`: a project may have a quota of its own instead.
     `compares`: the provider refuses a whole change if any of its records differs from what was read. `fence_inferred`: its
     documents do not promise that it refuses a stale fence, so the zone must say `fence`.
+    `switch`: it holds no records, only members that are on or off (`dnszones/switches`).
     """
 
     provider: str
@@ -341,6 +351,7 @@ class ZoneCapabilities:
     serial: bool = True
     compares: bool = True
     fence_inferred: bool = False
+    switch: bool = False
 
     @property
     def http_api(self) -> bool:
@@ -361,6 +372,30 @@ class Quota:
     def left(self) -> int:
         return max(0, self.limit - self.used)
 
+
+def _switch(provider: str, required: tuple[str, ...], optional: str) -> ZoneCapabilities:
+    return ZoneCapabilities(
+        provider=provider,
+        record_types=(),
+        required=required,
+        optional=("credentialsFile", optional, "requestsPerSecond"),
+        weights=False,
+        atomic_names=40,  # counted in values, of which a name has several: few calls share one permit
+        atomic_bytes=30_000,
+        steers=True,
+        serial=False,
+        compares=False,
+        switch=True,
+    )
+
+
+SWITCHES = {
+    "cloudflare-lb": _switch("cloudflare-lb", ("zoneId", "account"), "endpoint"),
+    "traffic-manager": _switch(
+        "traffic-manager", ("subscription", "resourceGroup", "trafficManagerProfile"), "endpoint"
+    ),
+    "arc": _switch("arc", ("controlPanel", "clusterEndpoints"), "profile"),
+}
 
 CAPABILITIES = {
     "rfc2136": ZoneCapabilities(
@@ -427,5 +462,6 @@ CAPABILITIES = {
         serial=False,
         compares=False,
     ),
+    **SWITCHES,
 }
 """The table of DNS providers. The schema, the checks of a policy, the planner and `dnszones.open_zone` all read it."""

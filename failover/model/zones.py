@@ -44,6 +44,8 @@ class Zone:
     `prepare`: health-checked records beside the plain path (Route 53). `credentials_expire`: ISO date, "" for never.
     `patience_s`: how long a run waits for a provider that answers nothing, before it goes on without it.
     Cloudflare: `hosted_zone` is the zone's id. Azure: `subscription` and `resource_group`.
+    Switches: `hosted_zone` is the zone, profile or control panel, `project` Cloudflare's account, and `cluster_endpoints` ARC's
+    URLs with their regions.
     `fence`: BEST_EFFORT or SELFTESTED where the provider does not promise to refuse a stale change, else "".
     """
 
@@ -69,6 +71,7 @@ class Zone:
     subscription: str = later("")
     resource_group: str = later("")
     fence: str = later("")
+    cluster_endpoints: tuple[tuple[str, str], ...] = later(())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -291,11 +291,16 @@ def _zone(item: Parsed, apexes: Counter[str]) -> Zone:
         tsig_key_file=path_of(item, spec.tsig_key_file),
         adopt=spec.adopt,
         timeout_s=spec.timeout,
-        hosted_zone=spec.hosted_zone or spec.managed_zone or spec.zone_id,
+        hosted_zone=spec.hosted_zone
+        or spec.managed_zone
+        or spec.zone_id
+        or spec.traffic_manager_profile
+        or spec.control_panel,
+        cluster_endpoints=tuple(spec.cluster_endpoints.items()),
         subscription=spec.subscription,
         resource_group=spec.resource_group,
         fence=spec.fence or "",
-        project=spec.project,
+        project=spec.project or spec.account,
         credentials_file=path_of(item, spec.credentials_file),
         profile=spec.profile,
         endpoint=spec.endpoint,

@@ -41,14 +41,30 @@ class ZoneSpec(Document):
     managed_zone: Line = Field(
         "", max_length=64, description="`clouddns`, required: name of the managed zone."
     )
-    zone_id: Line = Field("", max_length=32, description="`cloudflare`, required: id of the zone.")
-    subscription: Line = Field("", max_length=64, description="`azure`, required: id of the subscription.")
+    zone_id: Line = Field(
+        "", max_length=32, description="`cloudflare`, `cloudflare-lb`, required: id of the zone."
+    )
+    subscription: Line = Field(
+        "", max_length=64, description="`azure`, `traffic-manager`, required: id of the subscription."
+    )
     resource_group: Line = Field(
-        "", max_length=90, description="`azure`, required: the zone's resource group."
+        "", max_length=90, description="`azure`, `traffic-manager`, required: the resource group."
+    )
+    account: Line = Field(
+        "", max_length=32, description="`cloudflare-lb`, required: id of the account that has the pools."
+    )
+    traffic_manager_profile: Line = Field(
+        "", max_length=260, description="`traffic-manager`, required: name of the profile."
+    )
+    control_panel: Line = Field("", max_length=255, description="`arc`, required: ARN of the control panel.")
+    cluster_endpoints: dict[Line, Line] = Field(
+        {},
+        max_length=5,
+        description="`arc`, required: the URL of each of the cluster's five endpoints, by region.",
     )
     fence: Literal["best-effort", "selftested"] | None = Field(
         None,
-        description="Required where the provider does not promise to refuse a stale controller's change, as at `cloudflare`. "
+        description="Required where the provider does not promise to refuse a stale controller's change, as at `cloudflare` and at switches. "
         "`best-effort` accepts that. `selftested` says that `failover dns selftest` has seen the refusal in this zone.",
     )
     credentials_file: Line = Field(
@@ -56,7 +72,9 @@ class ZoneSpec(Document):
         description="`route53`: shared credentials file; `clouddns`: service account file; `cloudflare`: API token; "
         "`azure`: service principal as JSON. Mode 0600. Default: the credentials of the environment.",
     )
-    profile: Line = Field("", max_length=128, description="`route53`: profile of the credentials file.")
+    profile: Line = Field(
+        "", max_length=128, description="`route53`, `arc`: profile of the credentials file."
+    )
     credentials_expire: Line = Field(
         "",
         description="Date on which the credentials end, as YYYY-MM-DD. `status` warns from 14 days before.",

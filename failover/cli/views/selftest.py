@@ -11,6 +11,7 @@ from failover.cli.zone_requests import ask_zone
 from failover.controller.zone_checks import chosen_zones
 from failover.controller.zone_selftest import Result, selftest
 from failover.model import api
+from failover.model.records import CAPABILITIES
 from failover.model.scratch_names import scratch_root
 from failover.model.text import counted
 
@@ -24,11 +25,12 @@ COLOURS = {
 def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -> int:
     """Exit 3 where an assumption fails, or could not be seen."""
     (entry,) = chosen_zones(policy_of(place).policy, [zone])
-    render.print_message(
-        f"{zone}: the selftest creates, changes and deletes records below {scratch_root(entry.apex)} at {entry.provider}, "
-        "and no others. It waits three times for the name servers, which may take minutes."
-    )
-    confirm(place, zone, yes=yes, what="begin the selftest")
+    if not CAPABILITIES[entry.provider].switch:  # there it only reads
+        render.print_message(
+            f"{zone}: the selftest creates, changes and deletes records below {scratch_root(entry.apex)} at {entry.provider}, "
+            "and no others. It waits three times for the name servers, which may take minutes."
+        )
+        confirm(place, zone, yes=yes, what="begin the selftest")
     here = partial(selftest, zone=zone, tell=render.print_message)
     try:
         found = ask_zone(place, api.ZONE_SELFTEST, api.OfZone(zone=zone), here)

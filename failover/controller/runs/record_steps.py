@@ -23,7 +23,7 @@ from failover.model.errors import TargetError
 from failover.model.fences import fence_text
 from failover.model.ids import Epoch, IntentId, RunId, StepId
 from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, StepProgress, fence_of
-from failover.model.members import Fallback
+from failover.model.members import Fallback, Routing
 from failover.model.owned_names import not_adopted
 from failover.model.plan import RunKind
 from failover.model.ports import DNSZone
@@ -422,7 +422,7 @@ def _stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
     """A refusal if a record set is neither as the plan saw it nor as the plan wants it."""
     for change in step.changes:
         found = state.find(*_key(change))
-        if change.after.same_data(found):
+        if change.after.same_data(found) or _half_made(change, found):
             continue
         if _data(change.before) != _data(found) or _switches(change.before) != _switches(found):
             return refuse(
@@ -432,6 +432,23 @@ def _stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
                 f"now {', '.join(_data(found)) or 'nothing'}",
             )
     return None
+
+
+def _half_made(change: RecordChange, found: RecordSet | None) -> bool:
+    """Whether each member is as before or as after the change. A switch may take one call for each, and fail between two."""
+    before, after = change.before, change.after
+    if (
+        before is None
+        or found is None
+        or found.routing is not Routing.SWITCHED
+        or found.members != after.members
+    ):
+        return False
+
+    def state(held: RecordSet, value: str) -> object:
+        return held.weight_of(value), [one for one in held.resting if one.value == value]
+
+    return all(state(found, value) in (state(before, value), state(after, value)) for value in found.values)
 
 
 def _switches(held: RecordSet | None) -> tuple[object, ...]:

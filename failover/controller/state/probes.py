@@ -60,7 +60,7 @@ def probe_targets(policy: Policy, zones: Iterable[ZoneState]) -> dict[Subject, t
                 targets = dict.fromkeys(
                     one.rstrip(".") for record in member.records for one in record.targets
                 )
-                found.setdefault(
-                    Subject(cluster=ClusterName(member.value), application=application.name), tuple(targets)
-                )
+                if targets:  # a routing control has none
+                    subject = Subject(cluster=ClusterName(member.value), application=application.name)
+                    found.setdefault(subject, tuple(targets))
     return found

@@ -29,6 +29,7 @@ class ProviderFaults:
     * `untyped`, `empty`: lists lack the types or the values of record sets.
     * `denied`: the credentials may not change the zone.
     * `checks_denied`: the credentials may not use health checks.
+    * `us_east_1` (ARC): its endpoint in that region closes connections.
     * `expired`: the credentials have expired.
     * `throttle`: so many requests are refused by the rate limit.
     * `busy`: so many changes are refused because another one is in progress.
@@ -54,6 +55,7 @@ class ProviderFaults:
     errors: bool = False
     denied: bool = False
     checks_denied: bool = False
+    us_east_1: bool = False
     expired: bool = False
     throttle: int = 0
     busy: int = 0

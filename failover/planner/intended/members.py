@@ -12,8 +12,8 @@ from failover.planner.intended.names import Duties, Duty, intended_values
 from failover.planner.records.record_changes import current_set, switches
 from failover.planner.records.switching import (
     cluster_values,
-    is_weighted,
     raised,
+    rests_off,
     standby_weights,
     switched_off,
     usual_weight,
@@ -68,8 +68,8 @@ def intended_set(
     overwritten = {one.value for one in held.resting if one.overwritten}
     for value, clusters in own.items():
         home = all(map(is_home, clusters))
-        if held.is_standby(value) and not is_weighted(
-            held
+        if held.is_standby(value) and not rests_off(
+            held, value
         ):  # a secondary rests switched on, also without replicas
             wanted |= {value: held.resting_weight(value)} if home else {}
         elif all(map(leaves, clusters)):
@@ -77,15 +77,13 @@ def intended_set(
         elif (any(map(serves, clusters)) and not held.is_standby(value)) or (home and value in overwritten):
             wanted[value] = held.resting_weight(value)
     secondaries = {
-        value: weight for value, weight in wanted.items() if held.is_standby(value) and not is_weighted(held)
+        value: weight
+        for value, weight in wanted.items()
+        if held.is_standby(value) and not rests_off(held, value)
     }
     after = with_less_standby(with_weights(held, wanted, usual))
     if not _is_served(fleet, after, duties):
-        standbys = [
-            value
-            for value in own
-            if is_weighted(held) and held.is_standby(value) and any(map(serves, own[value]))
-        ]
+        standbys = [value for value in own if rests_off(held, value) and any(map(serves, own[value]))]
         after = with_weights(after, standby_weights(after, standbys))
     if not _is_served(fleet, after, duties):  # a secondary still returns: the provider may fail over to it
         return with_weights(held, secondaries) if secondaries else held
@@ -136,9 +134,7 @@ def switched_off_again(
     ready = [
         value
         for value, clusters in cluster_values(fleet, held).items()
-        if is_weighted(held)
-        and held.is_standby(value)
-        and any(duties.get(one) is Duty.SERVES for one in clusters)
+        if rests_off(held, value) and any(duties.get(one) is Duty.SERVES for one in clusters)
     ]
     if _is_served(fleet, after, duties):
         ready = [one.value for one in held.resting if one.overwritten and one.value in ready]

@@ -51,6 +51,13 @@ def is_weighted(held: RecordSet) -> bool:
     return held.routing in (None, Routing.WEIGHTED)
 
 
+def rests_off(held: RecordSet, value: str) -> bool:
+    """Whether it is a standby that gets clients only once failover raises it. A secondary rests on."""
+    if held.routing is Routing.SWITCHED:
+        return held.is_standby(value) and not held.resting_weight(value)
+    return is_weighted(held) and held.is_standby(value)
+
+
 def part_of(weight: Weight, share: Fraction) -> Weight:
     """A share of a weight; rounded down where the provider takes no fractions."""
     return round(weight * float(share), DIGITS) if isinstance(weight, float) else math.floor(weight * share)
@@ -68,15 +75,17 @@ def usual_weight(held: RecordSet, own: Collection[str]) -> Weight:
 
 
 def raised(held: RecordSet) -> list[str]:
-    """The weighted standbys that get clients."""
-    return [value for value in held.answered if held.is_standby(value)] if is_weighted(held) else []
+    """The standbys that rest off, and are on."""
+    return [value for value in held.values if rests_off(held, value) and held.weight_of(value)]
 
 
 def standby_weights(held: RecordSet, standbys: Collection[str]) -> dict[str, Weight]:
-    """The weight that went off, divided among these standbys."""
+    """The weight that went off, divided among these standbys. At a switch each has its own."""
     gone = sum(max(0, one.weight - held.weight_of(one.value)) for one in held.resting)
     if not gone or not standbys:
         return {}
+    if held.routing is Routing.SWITCHED:
+        return {one.value: one.records[0].weight for one in held.members if one.value in standbys}
     each = part_of(gone, Fraction(1, len(standbys))) or 1
     return dict.fromkeys(standbys, min(each, max(WEIGHT_MAX, *map(held.resting_weight, held.values))))
 
@@ -115,7 +124,7 @@ def away_from_sources(
         if cluster not in fleet.sources and takes_traffic(cluster)
         for value in fleet.published.get((name.record_type, cluster), ())
     ]
-    standbys = [value for value in taking if is_weighted(held) and held.is_standby(value)]
+    standbys = [value for value in taking if rests_off(held, value)]
     wanted = {
         value: held.resting_weight(value) if value in own else usual
         for value in taking

@@ -10,7 +10,15 @@ from failover.model.endpoints import is_reachable
 from failover.model.parts import in_parts
 from failover.model.policy import ClusterEntry
 from failover.model.reasons import Problem
-from failover.model.records import CAPABILITIES, TTL_MAX_S, RecordChange, RecordSet, RecordType, label_of
+from failover.model.records import (
+    CAPABILITIES,
+    SWITCHES,
+    TTL_MAX_S,
+    RecordChange,
+    RecordSet,
+    RecordType,
+    label_of,
+)
 from failover.model.scratch_names import SCRATCH, is_scratch
 from failover.policy.compile import Parsed, identifiers_of, zones_of
 from failover.policy.lint.known_names import Known, placed_in
@@ -122,7 +130,13 @@ def _zones(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) ->
     if len(apexes - {""}) > 1:
         yield item.marked.problem((*path, "zones"), "are the same zone at several providers: one apex")
     elif apexes and (apex := next(iter(apexes))):
-        others = [zone for zone, found in known.zones.items() if found == apex and zone not in written]
+        # A switch holds only its own names, so it is no further provider of the zone's other names.
+        holders = [
+            zone
+            for zone, found in known.zones.items()
+            if found == apex and known.providers.get(zone) not in SWITCHES
+        ]
+        others = [zone for zone in holders if zone not in written] if set(holders) & set(written) else []
         if others:
             field = "zone" if one.zone is not None else "zones"
             sentence = (
@@ -141,6 +155,10 @@ def _can(item: Parsed, path: tuple[str | int, ...], one: Any, zone: str, known: 
         if not able.steers:
             sentence = f"zone {zone} is at {able.provider}, which has no routing records: publish the name without `steer`"
             yield item.marked.problem((*path, "steer"), sentence)
+        return
+    if able.switch:
+        sentence = f"zone {zone} is at {able.provider}, which holds no records: write `steer: true`"
+        yield item.marked.problem(path, sentence)
         return
     if one.weights and not able.weights:
         sentence = (

@@ -9,8 +9,11 @@ from urllib.parse import urlsplit
 from failover.model.dns_names import absolute_name
 from failover.model.reasons import Problem
 from failover.model.records import CAPABILITIES
+from failover.model.zones import BEST_EFFORT
 from failover.policy.compile import Parsed
 from failover.policy.lint.paths import check_path
+
+ARC_ENDPOINTS = 5
 
 
 def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
@@ -34,6 +37,8 @@ def _place(spec: Any) -> tuple[object, ...]:
         spec.zone_id,
         spec.subscription,
         spec.resource_group,
+        spec.traffic_manager_profile,
+        spec.control_panel,
         *primary,
     )
     return (absolute_name(spec.apex), spec.provider, *where)
@@ -60,7 +65,12 @@ def _zone(item: Parsed) -> Iterator[Problem]:
     yield from _fence(item)
     yield from check_path(item, ("spec", "tsigKeyFile"), spec.tsig_key_file)
     yield from check_path(item, ("spec", "credentialsFile"), spec.credentials_file)
-    yield from _endpoint(item)
+    yield from _endpoint(item, ("spec", "endpoint"), spec.endpoint)
+    for region, url in spec.cluster_endpoints.items():
+        yield from _endpoint(item, ("spec", "clusterEndpoints", region), url or "-")
+    if 0 < len(spec.cluster_endpoints) < ARC_ENDPOINTS:
+        sentence = "lists fewer than the cluster's five endpoints: any of them may be down in an incident"
+        yield item.marked.problem(("spec", "clusterEndpoints"), sentence, warning=True)
     if spec.credentials_expire:
         try:
             date.fromisoformat(spec.credentials_expire)
@@ -91,7 +101,13 @@ def _fields(item: Parsed) -> Iterator[Problem]:
 def _fence(item: Parsed) -> Iterator[Problem]:
     """A zone whose fence rests on an inference says so."""
     spec = item.document.spec
-    if CAPABILITIES[spec.provider].fence_inferred and spec.fence is None:
+    if CAPABILITIES[spec.provider].switch and spec.fence != BEST_EFFORT:
+        yield item.marked.problem(
+            ("spec", "fence") if spec.fence else ("spec",),
+            f"{spec.provider} compares nothing before it writes, so a controller that was frozen can still switch a member: "
+            "accept that with `fence: best-effort`",
+        )
+    elif CAPABILITIES[spec.provider].fence_inferred and spec.fence is None:
         yield item.marked.problem(
             ("spec",),
             f"fence is missing: {spec.provider} does not promise to refuse a stale change. Write `fence: best-effort`, and "
@@ -99,9 +115,8 @@ def _fence(item: Parsed) -> Iterator[Problem]:
         )
 
 
-def _endpoint(item: Parsed) -> Iterator[Problem]:
+def _endpoint(item: Parsed, path: tuple[str, ...], text: str) -> Iterator[Problem]:
     """An HTTPS URL, or HTTP to this machine."""
-    text = item.document.spec.endpoint
     if not text:
         return
     try:
@@ -111,6 +126,4 @@ def _endpoint(item: Parsed) -> Iterator[Problem]:
     except ValueError:
         host, fine = "", False
     if not host or not fine:
-        yield item.marked.problem(
-            ("spec", "endpoint"), "is an https URL, or an http one of this machine (127.0.0.1)"
-        )
+        yield item.marked.problem(path, "is an https URL, or an http one of this machine (127.0.0.1)")

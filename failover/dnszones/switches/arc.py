@@ -1,0 +1,161 @@
+"""The routing controls of one control panel of Amazon Application Recovery Controller, through boto3.
+
+Only the cluster's own regional endpoints are asked, never Route 53's API or ARC's control plane.
+"""
+
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from failover.dnszones.http.last_check import CONNECT_MAX_S
+from failover.dnszones.http.sdk_errors import error_without_answer
+from failover.dnszones.route53.aws_errors import NO_CREDENTIALS, NOT_SENT, known_errors, translate
+from failover.dnszones.route53.client import HOME, open_account
+from failover.dnszones.route53.sts import StsFailed, use_regional_sts
+from failover.dnszones.steering.routing_records import ALIAS_TTL_S
+from failover.dnszones.switches.port import ANY_NAME, Board, Position, Remembered, Switches
+from failover.model.errors import (
+    LocalFault,
+    NotFound,
+    OutcomeUnknown,
+    Rejected,
+    TargetError,
+    Throttled,
+    Unavailable,
+)
+from failover.model.zones import Zone
+
+Answer = TypeVar("Answer")
+
+PAGES_MAX = 100
+REFUSALS: dict[str, type[TargetError]] = {
+    "EndpointTemporarilyUnavailableException": Unavailable,
+    "ThrottlingException": Throttled,
+    "ResourceNotFoundException": NotFound,
+    "AccessDeniedException": LocalFault,
+    "ExpiredTokenException": LocalFault,
+    "UnrecognizedClientException": LocalFault,
+    "InvalidSignatureException": LocalFault,
+}
+
+
+class RoutingControls(Switches):
+    """A member is a routing control. The records that follow it are not read, so their TTL is taken to be an alias's."""
+
+    together = by_name = True
+    requests_per_s = 2.0
+
+    def __init__(self, entry: Zone, before_change: Callable[[], None]) -> None:
+        super().__init__(entry, before_change)
+        self._regions = [region for region, _ in entry.cluster_endpoints]
+        self._clients: dict[str, Any] = {}
+        self._opening = threading.Lock()
+
+    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+        positions = self._anywhere(self._list, changes=False)
+        names = [one.name for one in positions]
+        twice = next((name for name in names if names.count(name) > 1), "")
+        obstacle = f"two routing controls are called {twice}: rename one" if twice else ""
+        return {ANY_NAME: Board(key="panel", positions=positions, ttl=ALIAS_TTL_S, obstacle=obstacle)}
+
+    def set(self, board: Board, states: Mapping[str, bool]) -> None:
+        """One call, so that safety rules see only its result. None is ever overridden."""
+        entries = [
+            {"RoutingControlArn": arn, "RoutingControlState": "On" if on else "Off"}
+            for arn, on in states.items()
+        ]
+        self._anywhere(
+            lambda client: client.update_routing_control_states(UpdateRoutingControlStateEntries=entries),
+            changes=True,
+        )
+
+    def spare_ways(self) -> dict[str, str]:
+        found = dict.fromkeys(sorted(self._regions), "")
+        for region in found:
+            try:
+                self._at(region, self._list, changes=False)
+            except TargetError as error:
+                found[region] = str(error).removeprefix(f"{self._where}: ")
+        return found
+
+    def _list(self, client: Any) -> tuple[Position, ...]:
+        found: list[Position] = []
+        page: dict[str, str] = {}
+        for _ in range(PAGES_MAX):
+            answer = client.list_routing_controls(ControlPanelArn=self._entry.hosted_zone, **page)
+            found += [
+                Position(
+                    key=one["RoutingControlArn"],
+                    name=one["RoutingControlName"],
+                    on={"On": True, "Off": False}[one["RoutingControlState"]],
+                )
+                for one in answer["RoutingControls"]
+            ]
+            if not answer.get("NextToken"):
+                return tuple(found)
+            page = {"NextToken": answer["NextToken"]}
+        raise ValueError("the list of routing controls does not end")
+
+    def _anywhere(self, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
+        """Ask the endpoints in turn. One that fails goes last. A change that may have been made goes to no other."""
+        failures: list[TargetError] = []
+        for region in tuple(self._regions):
+            try:
+                return self._at(region, call, changes=changes)
+            except (Unavailable, Throttled, OutcomeUnknown) as error:
+                self._regions = [*(one for one in self._regions if one != region), region]
+                if isinstance(error, OutcomeUnknown):
+                    raise
+                failures.append(error)
+        raise failures[-1]
+
+    def _at(self, region: str, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
+        try:
+            return call(self._client(region))
+        except known_errors() as error:
+            raise self._translated(error, f"ARC in {region}", changes=changes) from None
+
+    def _client(self, region: str) -> Any:
+        import botocore.config
+
+        with self._opening:
+            if not self._clients:
+                entry = self._entry
+                config = botocore.config.Config(
+                    connect_timeout=min(entry.timeout_s, CONNECT_MAX_S),
+                    read_timeout=entry.timeout_s,
+                    retries={"total_max_attempts": 1, "mode": "standard"},
+                )
+                session, account = open_account(entry.credentials_file, entry.profile, config)
+                elsewhere = next((one for one in self._regions if one != HOME), HOME)
+                use_regional_sts(session, session.get_config_variable("region") or elsewhere)
+                clients = {
+                    one: account.client(
+                        "route53-recovery-cluster", region_name=one, endpoint_url=url, config=config
+                    )
+                    for one, url in entry.cluster_endpoints
+                }
+                for client in clients.values():
+                    event = "before-send.route53-recovery-cluster.UpdateRoutingControlStates"
+                    client.meta.events.register(event, lambda **_: self._before_change())
+                self._clients = clients
+            return self._clients[region]
+
+    def _translated(self, error: Exception, api: str, *, changes: bool) -> TargetError:
+        where, target, name = self._where, self._entry.name, type(error).__name__
+        if isinstance(error, StsFailed | FileNotFoundError | PermissionError) or name in NO_CREDENTIALS:
+            return translate(error, where=where, target=target, sent_changes=False)
+        response = getattr(error, "response", None)
+        if not isinstance(response, dict) or "Error" not in response:
+            return error_without_answer(
+                error, api, not_sent=name in NOT_SENT, sent_changes=changes, where=where, target=target
+            )
+        code, status = response["Error"].get("Code", ""), response["ResponseMetadata"]["HTTPStatusCode"]
+        unclear: type[TargetError] = OutcomeUnknown if changes else Unavailable
+        kind = REFUSALS.get(code) or (Rejected if 400 <= status < 500 else unclear)
+        return kind(
+            f"{where}: {api} says {code}: {str(response['Error'].get('Message'))[:300]}", target=target
+        )
+
+
+SWITCHES = RoutingControls

@@ -1,0 +1,68 @@
+"""Makes the record set of a steered name from a board, and from what failover remembers of it."""
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from failover.dnszones.steering.members import Steering, steered_set
+from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.switches.port import Board, Position, Remembered
+from failover.model.members import Resting, Routing
+from failover.model.records import RecordSet
+
+KIND = "switch"
+"""In the place of a member's record type."""
+
+
+def with_cluster_names(steering: Steering, clusters: Collection[str]) -> Steering:
+    """The same, where a cluster that `steer` does not name has the member of its own name."""
+    unnamed = {one: one for one in clusters if one not in steering.identifiers.values()}
+    return replace(steering, identifiers=unnamed | dict(steering.identifiers))
+
+
+def positions_of(held: RecordSet, board: Board) -> dict[str, Position]:
+    """The member behind each value."""
+    by_name = {one.name: one for one in board.positions}
+    return {one.value: by_name[one.records[0].identifier] for one in held.members}
+
+
+def switched_set(name: str, board: Board, remembered: Remembered, steering: Steering) -> RecordSet:
+    """A member has its owner's weight while it is on, and 0 while it is off. `board` has at least one."""
+    records = [
+        RoutingRecord(
+            record_type=KIND,
+            identifier=one.name,
+            targets=one.targets,
+            ttl=board.ttl,
+            routing=Routing.SWITCHED,
+        )
+        for one in board.positions
+    ]
+    held = steered_set(name, records, (), steering, Checks(), board.obstacle)
+    positions = positions_of(held, board)
+    weights = tuple(one.weight if one.on else 0 for one in positions.values())
+    resting = (_resting(value, one, remembered) for value, one in positions.items())
+    return replace(
+        held,
+        weights=weights,
+        resting=tuple(one for one in resting if one is not None),
+        members=tuple(
+            replace(
+                one,
+                rank=positions[one.value].rank,
+                records=tuple(replace(own, weight=positions[one.value].weight) for own in one.records),
+            )
+            for one in held.members
+        ),
+        unwritable=held.unwritable
+        or ("" if any(weights) else "all of its members are off: switch on those that shall serve"),
+    )
+
+
+def _resting(value: str, position: Position, remembered: Remembered) -> Resting | None:
+    """A member in its resting state was either put back by somebody else, or by a change that did not end."""
+    rests_on = remembered.rests_on.get(position.key)
+    if rests_on is None or (rests_on == position.on and position.key in remembered.pending):
+        return None
+    return Resting(
+        value=value, weight=position.weight if rests_on else 0, overwritten=rests_on == position.on
+    )

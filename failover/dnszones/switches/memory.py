@@ -1,0 +1,50 @@
+"""The document in the store that holds a switch's resting states and fences. A switch has no TXT record for them."""
+
+import json
+from dataclasses import dataclass, field
+
+from failover.dnszones.switches.port import Remembered
+from failover.model.codec import canonical_json, digest, from_newer
+from failover.model.errors import FencedOff, LocalFault, StaleEpoch, StoreError, Unavailable
+from failover.model.ids import Epoch
+from failover.model.ports import Store
+from failover.model.zones import Zone
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Memory:
+    """`boards`: by key. `fences`: the text of each application's fence."""
+
+    boards: dict[str, Remembered] = field(default_factory=dict)
+    fences: dict[str, str] = field(default_factory=dict)
+
+
+class StoredMemory:
+    """Without a `store`, as in commands that only look, it is empty and cannot be written."""
+
+    def __init__(self, entry: Zone) -> None:
+        self.store: Store | None = None
+        self._zone = entry.name
+        # By the vendor's id, so that a renamed DNSZone keeps it.
+        self._key = f"switches-{digest((entry.provider, entry.subscription, entry.resource_group, entry.hosted_zone))[:16]}"
+
+    async def read(self) -> tuple[int, Memory]:
+        """Its version and content. Raises Unavailable."""
+        try:
+            found = await self.store.get(self._key) if self.store is not None else None
+            return (found[0], from_newer(Memory, json.loads(found[1]))) if found else (0, Memory())
+        except (StoreError, ValueError) as error:
+            said = f"zone {self._zone}: the store does not say what failover has switched: {error}"
+            raise Unavailable(said, target=self._zone) from None
+
+    async def write(self, version: int, memory: Memory, epoch: Epoch) -> int:
+        """Returns the new version. Raises FencedOff once another controller leads, Conflict, Unavailable, LocalFault."""
+        if self.store is None:
+            raise LocalFault(f"zone {self._zone}: no member is switched without the store", target=self._zone)
+        try:
+            return await self.store.cas(self._key, version, canonical_json(memory), epoch=epoch)
+        except StaleEpoch as error:
+            raise FencedOff(f"zone {self._zone}: {error}", target=self._zone) from None
+        except StoreError as error:
+            said = f"zone {self._zone}: the store cannot keep the resting state: {error}"
+            raise Unavailable(said, target=self._zone) from None

@@ -1,0 +1,107 @@
+"""Where one Cloudflare load balancer names its pools, and how pools go out of there and back. Pure functions."""
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, TypeAlias
+
+DEFAULT, FALLBACK, WEIGHTS = "default_pools", "fallback_pool", "random_steering"
+MAPS = ("region_pools", "country_pools", "pop_pools")
+
+Layout: TypeAlias = dict[str, Any]
+"""Those fields of a balancer. Each list of a map has a key of its own, such as `region_pools/WNAM`."""
+
+
+def layout_of(balancer: Mapping[str, Any]) -> Layout:
+    places = {
+        f"{name}/{place}": pools for name in MAPS for place, pools in (balancer.get(name) or {}).items()
+    }
+    plain = {DEFAULT: balancer[DEFAULT], FALLBACK: balancer[FALLBACK], WEIGHTS: balancer.get(WEIGHTS) or {}}
+    return plain | places
+
+
+def fields_of(layout: Layout) -> dict[str, Any]:
+    """The layout as fields of a balancer."""
+    fields = {name: layout[name] for name in (DEFAULT, FALLBACK, WEIGHTS)} | {name: {} for name in MAPS}
+    for key, pools in _lists(layout).items():
+        if key != DEFAULT:
+            name, _, place = key.partition("/")
+            fields[name][place] = pools
+    return fields
+
+
+def _lists(layout: Layout) -> dict[str, list[str]]:
+    return {key: pools for key, pools in layout.items() if key not in (FALLBACK, WEIGHTS)}
+
+
+def listed(layout: Layout) -> list[str]:
+    """The pools of all lists, the default ones first. The fallback pool may be in none."""
+    return list(dict.fromkeys([*layout[DEFAULT], *(pool for one in _lists(layout).values() for pool in one)]))
+
+
+def weight_of(layout: Layout, pool: str) -> float:
+    weights = layout[WEIGHTS]
+    return float((weights.get("pool_weights") or {}).get(pool, weights.get("default_weight", 1)))
+
+
+def _with_weights(layout: Layout, weights: Mapping[str, float]) -> Any:
+    held = layout[WEIGHTS]
+    return held | {"pool_weights": (held.get("pool_weights") or {}) | dict(weights)} if weights else held
+
+
+def switched(
+    resting: Layout, off: Collection[str], raised: Sequence[str], serving: Sequence[str], *, weighted: bool
+) -> Layout:
+    """The owner's layout without the pools that are `off`, and with the `raised` standbys among the default pools.
+
+    A place without pools goes, so that its clients get the default ones. Cloudflare uses the fallback pool whatever its health,
+    so one that is off gives way to the last of the pools that are `serving` afterwards.
+    """
+    kept = {key: [pool for pool in pools if pool not in off] for key, pools in _lists(resting).items()}
+    default = list(dict.fromkeys([*kept[DEFAULT], *raised]))
+    return {key: pools for key, pools in kept.items() if pools} | {
+        DEFAULT: default if set(default) & set(serving) else [*default, *serving],
+        FALLBACK: serving[-1] if resting[FALLBACK] in off and serving else resting[FALLBACK],
+        WEIGHTS: _with_weights(
+            resting, {pool: 1 for pool in raised if weighted and not weight_of(resting, pool)}
+        ),
+    }
+
+
+def as_owner_wants(live: Layout, resting: Layout, expected: Layout, ours: Collection[str]) -> Layout:
+    """The layout to return to. What still is as failover left it (`expected`) returns to `resting`; the owner's later edits stay,
+    and only the pools that failover has switched (`ours`) get their old places in them.
+    """
+    found = {}
+    for key in dict.fromkeys([*resting, *live]):
+        if live.get(key) == expected.get(key):
+            found[key] = resting.get(key)
+        elif key == FALLBACK:
+            found[key] = live[key]
+        elif key == WEIGHTS:
+            found[key] = _with_weights(live, {pool: 0 for pool in ours if not weight_of(resting, pool)})
+        else:
+            found[key] = _merged(live.get(key, []), resting.get(key, []), ours) or None
+    return {DEFAULT: live[DEFAULT]} | {key: value for key, value in found.items() if value is not None}
+
+
+def _merged(live: Sequence[str], resting: Sequence[str], ours: Collection[str]) -> list[str]:
+    pools = [pool for pool in live if pool in resting or pool not in ours]
+    for index, pool in enumerate(resting):
+        if pool in ours and pool not in pools:
+            pools.insert(
+                max((pools.index(one) + 1 for one in resting[:index] if one in pools), default=0), pool
+            )
+    return pools
+
+
+def existing(layout: Layout, pools: Collection[str], fallback: str) -> Layout:
+    """The layout without pools that were deleted. `fallback` stands in for a deleted fallback pool."""
+    lists = {key: [one for one in held if one in pools] for key, held in _lists(layout).items()}
+    weights = layout[WEIGHTS]
+    if weights.get("pool_weights"):
+        weights = weights | {
+            "pool_weights": {key: one for key, one in weights["pool_weights"].items() if key in pools}
+        }
+    return {key: held for key, held in lists.items() if held or key == DEFAULT} | {
+        FALLBACK: layout[FALLBACK] if layout[FALLBACK] in pools else fallback,
+        WEIGHTS: weights,
+    }

@@ -1,0 +1,91 @@
+"""The port of a switch: lists the members of names, and sets them."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from failover.model.members import Weight
+from failover.model.zones import Zone
+
+ANY_NAME = ""
+"""The name of a board that does not know under which name clients reach it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Position:
+    """One member. `key`: the vendor's lasting id; `name`: what people and `steer` call it.
+
+    `weight`: its owner's, while it is on; 0 if failover cannot switch it on. `rank`: of the members that are on, only those
+    with the lowest get clients.
+    """
+
+    key: str
+    name: str
+    on: bool
+    targets: tuple[str, ...] = ()
+    weight: Weight = 1
+    rank: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Board:
+    """The members of one balancer, profile or control panel. `key`: its lasting id.
+
+    `obstacle`: why it cannot be steered, with the remedy. `note`: what the vendor's class needs to undo a change; it is stored
+    before the change. `raw`: the vendor's answer, for `set`.
+    """
+
+    key: str
+    positions: tuple[Position, ...]
+    ttl: int
+    obstacle: str = ""
+    note: str = ""
+    raw: Any = field(default=None, compare=False)
+
+    @property
+    def states(self) -> dict[str, bool]:
+        return {one.key: one.on for one in self.positions}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Remembered:
+    """What failover has switched on one board.
+
+    `rests_on`: by member, whether its owner had it on. `pending`: the members of a change that was begun and not seen to end.
+    """
+
+    rests_on: dict[str, bool] = field(default_factory=dict)
+    pending: tuple[str, ...] = ()
+    note: str = ""
+
+
+class Switches(ABC):
+    """One vendor. Its methods block, send each change once, and raise the errors of `model.errors` only.
+
+    `before_change`: has to be called after the last wait before a change is sent.
+    """
+
+    together = False
+    """One call sets several members, or none of them."""
+    by_name = False
+    """Members have no targets, and the board also holds those of other names."""
+    requests_per_s, burst = 1.0, 20.0
+    terraform = ("", "")
+    """Terraform's resource, and the attributes that a run changes."""
+
+    def __init__(self, entry: Zone, before_change: Callable[[], None]) -> None:
+        self._entry, self._before_change = entry, before_change
+        self._where = f"zone {entry.name}"
+
+    @abstractmethod
+    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+        """Every board, by its absolute DNS name or `ANY_NAME`. `remembered`: by the key of a board."""
+
+    @abstractmethod
+    def set(self, board: Board, states: Mapping[str, bool]) -> None:
+        """Switch these members of a board that was just listed: exactly one, unless `together`."""
+
+    def spare_ways(self) -> dict[str, str]:
+        """Where the API has several endpoints: by endpoint, why it gives no list, or "". Never raises TargetError."""
+        return {}

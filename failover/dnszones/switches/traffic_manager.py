@@ -1,0 +1,71 @@
+"""The endpoints of one profile of Azure Traffic Manager. A change sets `endpointStatus` of one endpoint, and nothing else."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from failover.dnszones.azure.client import AzureClient
+from failover.dnszones.switches.port import ANY_NAME, Board, Position, Remembered, Switches
+from failover.model.zones import Zone
+
+CLIENT = "azure.mgmt.trafficmanager.TrafficManagerManagementClient"
+SUBSTITUTING = ("Priority", "Weighted", "Performance", "MultiValue")
+"""The routing methods that send the clients of a disabled endpoint to another."""
+
+
+class TrafficManager(Switches):
+    """A member is an endpoint."""
+
+    requests_per_s = 2.0
+    terraform = ("azurerm_traffic_manager_external_endpoint", "enabled")
+
+    def __init__(self, entry: Zone, before_change: Callable[[], None]) -> None:
+        super().__init__(entry, before_change)
+        self._client = AzureClient(entry, CLIENT, last_check=before_change)
+        self._profile = (entry.resource_group, entry.hosted_zone)
+
+    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+        answer = self._client.ask(
+            lambda sdk, **options: sdk.profiles.get(*self._profile, **options).as_dict()
+        )
+        profile = answer["properties"]
+        method, endpoints = profile["trafficRoutingMethod"], profile["endpoints"]
+        board = Board(
+            key="profile",
+            positions=tuple(_position(one, method) for one in endpoints),
+            ttl=int(profile["dnsConfig"]["ttl"]),
+            obstacle=_obstacle(profile),
+        )
+        return {ANY_NAME: board}
+
+    def set(self, board: Board, states: Mapping[str, bool]) -> None:
+        ((key, on),) = states.items()
+        kind, _, name = key.partition("/")
+        body = {"properties": {"endpointStatus": "Enabled" if on else "Disabled"}}
+        self._client.ask(
+            lambda sdk, **options: sdk.endpoints.update(*self._profile, kind, name, body, **options),
+            changes=True,
+        )
+
+
+def _position(endpoint: Mapping[str, Any], method: str) -> Position:
+    own, kind = endpoint["properties"], endpoint["type"].rpartition("/")[2]
+    return Position(
+        key=f"{kind[0].upper()}{kind[1:]}/{endpoint['name']}",
+        name=endpoint["name"],
+        on={"Enabled": True, "Disabled": False}[own["endpointStatus"]],
+        targets=(own["target"],) if own.get("target") else (),
+        weight=int(own["weight"]) if method == "Weighted" else 1,
+        rank=int(own["priority"]) if method == "Priority" else 0,
+    )
+
+
+def _obstacle(profile: Mapping[str, Any]) -> str:
+    if (method := profile["trafficRoutingMethod"]) not in SUBSTITUTING:
+        return (
+            f"its profile routes by the method {method}, which has no substitute for the clients of a disabled endpoint: "
+            "nest a Priority profile in each of its endpoints, and steer that"
+        )
+    return "its profile is disabled: enable it" if profile["profileStatus"] != "Enabled" else ""
+
+
+SWITCHES = TrafficManager

@@ -1,0 +1,275 @@
+"""The DNSZone port over any switch.
+
+No switch compares before it writes, so the fence is best effort. A change reads and compares, stores the resting states under
+its epoch, checks its permit, writes, reads again, and then stores its fence. The store refuses a deposed controller; one that
+freezes between its last check and its request can still switch a member.
+"""
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from importlib import import_module
+
+from failover.dnszones.adapter import ZoneAdapter
+from failover.dnszones.change_rules import refuse_unsafe_change
+from failover.dnszones.conflicts import Unexplained, explain_conflict
+from failover.dnszones.http.last_check import LastCheck
+from failover.dnszones.http.requests import Requests
+from failover.dnszones.live_check import check_expiry, right_problems
+from failover.dnszones.rate_budget import is_urgent
+from failover.dnszones.readback.delegated_servers import Published
+from failover.dnszones.steering.members import Steering, endpoints_of, steerings_of
+from failover.dnszones.switches.members import positions_of, switched_set, with_cluster_names
+from failover.dnszones.switches.memory import Memory, StoredMemory
+from failover.dnszones.switches.port import ANY_NAME, Board, Remembered, Switches
+from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, TargetError, Unavailable
+from failover.model.ids import ApplicationName
+from failover.model.inventory import RightProblem
+from failover.model.members import Fallback
+from failover.model.permit import Permit
+from failover.model.policy import Policy
+from failover.model.records import (
+    FenceRecord,
+    Quota,
+    RecordSet,
+    RecordType,
+    ServerAnswer,
+    ZoneChange,
+    ZoneState,
+)
+from failover.model.zones import Zone
+
+MALFORMED = (KeyError, IndexError, TypeError, ValueError, AttributeError)
+READS_MAX = 4
+Boards = Mapping[str, Board]
+
+
+class SwitchZone(ZoneAdapter):
+    """`vendor`: `SWITCHES` in the module that has the provider's name. No name server is asked, so it counts as private."""
+
+    def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
+        super().__init__(zone, mono=mono)
+        self.private = True
+        self.memory = StoredMemory(zone)
+        self._last_check = LastCheck()
+        module = import_module(f"{__package__}.{zone.provider.replace('-', '_')}")
+        self.vendor: Switches = module.SWITCHES(zone, self._last_check)
+        self._requests = Requests(zone, rate=self.vendor.requests_per_s, burst=self.vendor.burst)
+        self._writing = asyncio.Lock()
+        self._steerings: dict[str, Steering] = {}
+        self._others = Steering(zone=zone.name)
+
+    def follow(self, policy: Policy) -> None:
+        """Also follow its steered names."""
+        super().follow(policy)
+        self._steerings = steerings_of(policy, self.name)
+        self._others = Steering(zone=self.name, endpoints=endpoints_of(policy))
+        if self.vendor.by_name:
+            self._steerings = {
+                name: with_cluster_names(one, one.clusters) for name, one in self._steerings.items()
+            }
+            self._others = with_cluster_names(self._others, [one.name for one in policy.fleet.clusters])
+
+    # -- reading -------------------------------------------------------------------------------------------------------
+
+    async def read(
+        self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
+    ) -> ZoneState:
+        """The steered names among these, and the fences that the store holds."""
+        began = self._mono()
+        keys = [one.key if isinstance(one, RecordSet) else one for one in names]
+        steered = [name for name, kind in keys if kind == RecordType.STEERED]
+        for _ in range(READS_MAX):
+            version, memory = await self.memory.read()
+            boards = await self.boards(memory, urgent=is_urgent())
+            if (
+                version == (await self.memory.read())[0]
+            ):  # else a member that we switched would pass for its owner's
+                return replace(self._state(steered, applications, boards, memory), read_mono=began)
+        raise Unavailable(f"{self.where}: its members were switched during every reading", target=self.name)
+
+    async def boards(self, memory: Memory, *, urgent: bool = False) -> Boards:
+        """Everything that the vendor lists. Raises TargetError."""
+        try:
+            return await self._requests.call(self.vendor.boards, memory.boards, urgent=urgent)
+        except MALFORMED as error:
+            said = f"{self.where}: the API's answer is not a list of members ({repr(error)[:80]})"
+            raise Unavailable(said, target=self.name) from None
+
+    def record_set(self, name: str, boards: Boards, memory: Memory) -> RecordSet | None:
+        """None if the name has no members."""
+        board = self._board(name, boards)
+        if board is None or not board.positions:
+            return None
+        sharing = (other for other in self._steerings if other != name and name in self._steerings)
+        for other in sharing:
+            theirs = self._board(other, boards)
+            if theirs and theirs.key == board.key and not theirs.states.keys().isdisjoint(board.states):
+                shared = (
+                    f"{other} has the same members, and would be switched with it: steer only one of the two"
+                )
+                board = replace(board, obstacle=board.obstacle or shared)
+        remembered = memory.boards.get(board.key, Remembered())
+        return switched_set(name, board, remembered, self._steerings.get(name, self._others))
+
+    def _board(self, name: str, boards: Boards) -> Board | None:
+        board = boards.get(name) or boards.get(ANY_NAME)
+        if board is None or not self.vendor.by_name:
+            return board
+        named = self._steerings.get(name, self._others).identifiers
+        return replace(board, positions=tuple(one for one in board.positions if one.name in named))
+
+    def _state(
+        self, names: Sequence[str], applications: Sequence[ApplicationName], boards: Boards, memory: Memory
+    ) -> ZoneState:
+        found = (self.record_set(name, boards, memory) for name in sorted(set(names)))
+        return ZoneState(
+            zone=self.name,
+            record_sets=tuple(one for one in found if one is not None),
+            fences=tuple(
+                FenceRecord.parse(memory.fences[one]) for one in applications if one in memory.fences
+            ),
+        )
+
+    async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
+        """The one answer of the API."""
+        server = f"{self.entry.provider} API"
+        try:
+            state = await self.read(record_sets, ())
+        except TargetError as error:
+            return (ServerAnswer(server=server, answered=False, matches=False, detail=str(error)),)
+        wrong = [one.name for one in record_sets if _on(one) != _on(state.find(one.name, one.record_type))]
+        detail = f"other members of {', '.join(wrong)} are on" if wrong else "read back at the API alone"
+        return (ServerAnswer(server=server, answered=True, matches=not wrong, detail=detail),)
+
+    async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
+        """None: a proxy's answers do not show its members."""
+        return ()
+
+    async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
+        """None is seen."""
+        return ()
+
+    async def spare_ways(self) -> dict[str, str]:
+        """By endpoint of the API, why it gives no list, or ""."""
+        return await self._requests.call(self.vendor.spare_ways)
+
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+        """Whether the members can be listed. No vendor tells whether they may be switched, short of doing it."""
+        try:
+            state = await self.read(names, ())
+        except TargetError as error:
+            return right_problems(self.entry, [str(error)], check_expiry(self.entry))
+        stuck = [
+            f"{held.name}: {one.records[0].identifier} is disabled for the whole account, so no loss switches it on"
+            for held in state.record_sets
+            for one in held.members
+            if not one.foreign and not one.records[0].weight
+        ]
+        away = [f"endpoint {way}: {why}" for way, why in (await self.spare_ways()).items() if why]
+        return right_problems(self.entry, (), [*stuck, *away, *check_expiry(self.entry)])
+
+    async def quotas(self) -> tuple[Quota, ...]:
+        """None: switching creates nothing."""
+        return ()
+
+    # -- changing ------------------------------------------------------------------------------------------------------
+
+    async def change(self, permit: Permit, change: ZoneChange) -> None:
+        """Switch on, then off. Raises OutcomeUnknown once a part may have been made, and before that the port's other errors."""
+        refuse_unsafe_change(self.entry, permit, change)
+        if not all(one.after.steered for one in change.changes):
+            raise Rejected(f"{self.where}: {self.entry.provider} has only steered names", target=self.name)
+        async with self._writing:
+            version, memory = await self.memory.read()
+            boards = await self.boards(memory, urgent=True)
+            state = self._state(
+                [one.after.name for one in change.changes], [change.application], boards, memory
+            )
+            if not isinstance(differs := explain_conflict(state, change, "read before writing"), Unexplained):
+                raise differs
+            begun, ended, calls = self._planned(change, boards, memory)
+            self._require_valid(permit)
+            version = await self.memory.write(version, begun, permit.epoch)
+            made = False
+            try:
+                for name, states in calls:
+                    await self._requests.call(
+                        self._set, permit, self._serving(name, boards, states), states, urgent=True
+                    )
+                    made = True
+                    boards = await self.boards(begun, urgent=True)
+                    shown = self._board(name, boards)
+                    if shown is None or not states.items() <= shown.states.items():
+                        raise Conflict(f"{self.where}: the API does not show the change of {name}")
+                await self.memory.write(version, ended, permit.epoch)
+            except TargetError as error:
+                if made:
+                    raise OutcomeUnknown(
+                        f"{error}; a part of the change was accepted", target=self.name
+                    ) from None
+                raise
+
+    def _planned(
+        self, change: ZoneChange, boards: Boards, memory: Memory
+    ) -> tuple[Memory, Memory, list[tuple[str, dict[str, bool]]]]:
+        """The memory during and after the change, and its calls in their order, each with its name."""
+        begun, ended = dict(memory.boards), dict(memory.boards)
+        calls: list[tuple[str, dict[str, bool]]] = []
+        for after in (one.after for one in change.changes):
+            board = self._board(after.name, boards)
+            assert board is not None
+            positions = positions_of(after, board)
+            states = {
+                one.key: not one.on
+                for value, one in positions.items()
+                if one.on != bool(after.weight_of(value))
+            }
+            own = {positions[one.value].key for one in after.members if not one.foreign}
+            rests = {positions[one.value].key: bool(one.weight) for one in after.resting}
+            old = begun.get(board.key, Remembered())
+            begun[board.key] = Remembered(
+                rests_on=old.rests_on | rests, pending=tuple(sorted({*old.pending, *states})), note=board.note
+            )
+            old = ended.get(board.key, Remembered())
+            kept = {key: on for key, on in old.rests_on.items() if key not in own} | rests
+            pending = tuple(key for key in old.pending if key not in own)
+            ended[board.key] = Remembered(rests_on=kept, pending=pending, note=board.note if kept else "")
+            parts = [states] if self.vendor.together else [{key: on} for key, on in states.items()]
+            calls += [(after.name, one) for one in parts if one]
+        calls.sort(key=lambda call: not any(call[1].values()))
+        fences = memory.fences | {str(change.application): change.fence_after.text}
+        return replace(memory, boards=begun), Memory(boards=ended, fences=fences), calls
+
+    def _serving(self, name: str, boards: Boards, states: dict[str, bool]) -> Board:
+        """The board as it was read last. Raises unless it has these members, and one that serves afterwards."""
+        board = self._board(name, boards)
+        if board is None or not states.keys() <= board.states.keys():
+            raise NotFound(f"{self.where}: a member of {name} was deleted meanwhile", target=self.name)
+        if not any((board.states | states).values()):
+            raise Conflict(f"{self.where}: the last member of {name} that serves stays on", target=self.name)
+        return board
+
+    def _set(self, permit: Permit, board: Board, states: Mapping[str, bool]) -> None:
+        with self._last_check.of(partial(self._require_valid, permit)):
+            self.vendor.set(board, states)
+
+    def forget(self) -> None:
+        """Nothing is held outside the store."""
+
+    async def close(self) -> None:
+        """End the threads. The zone may be used again afterwards."""
+        self._requests.close()
+
+    async def _published(self) -> Published:
+        return Published(addresses={}, own=True)
+
+    async def _remove(
+        self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None
+    ) -> int:
+        return 0
+
+
+def _on(held: RecordSet | None) -> list[str]:
+    return [value for value in held.values if held.weight_of(value)] if held is not None else []

@@ -1,0 +1,114 @@
+"""A strict stand-in for the five endpoints of an ARC cluster, after botocore's model. Each is a path of one port.
+
+Route 53's API is always dead here: a request for it gets no answer.
+"""
+
+import json
+from collections.abc import Iterable, Sequence
+
+from aiohttp import web
+
+from failover.lab.providers.signatures import signature_problem
+from failover.lab.providers.switches import TOKEN, Place, Row, SwitchFake
+
+REGIONS = ("us-east-1", "us-west-2", "eu-west-1", "ap-northeast-1", "ap-southeast-2")
+PANEL = "arn:aws:route53-recovery-control::111122223333:controlpanel/lab"
+KEY = "AKIALABSWITCH"
+JSON = "application/x-amz-json-1.0"
+
+
+class ArcFake(SwitchFake):
+    """A row has `controls`, and the `addresses` of the records that follow them.
+
+    `unavailable`: the regions that refuse. `on_range`: the safety rule, as the least and most controls that are on.
+    """
+
+    def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0)) -> None:
+        super().__init__(apex, ports=ports)
+        self.unavailable: set[str] = set()
+        self.on_range = (1, 100)
+
+    @staticmethod
+    def written(name: str, places: Sequence[Place]) -> Row:
+        controls = [
+            {
+                "ControlPanelArn": PANEL,
+                "RoutingControlArn": f"{PANEL}/routingcontrol/{one.name}",
+                "RoutingControlName": one.name,
+                "RoutingControlState": "On" if one.on else "Off",
+            }
+            for one in places
+        ]
+        return {"name": name, "controls": controls, "addresses": {one.name: one.address for one in places}}
+
+    @staticmethod
+    def zone_fields(endpoint: str) -> Row:
+        return {"controlPanel": PANEL, "clusterEndpoints": {one: f"{endpoint}/{one}/v1" for one in REGIONS}}
+
+    def credentials(self) -> str:
+        return f"[default]\naws_access_key_id = {KEY}\naws_secret_access_key = {TOKEN}\n"
+
+    def served(self, name: str) -> list[str]:
+        row = self.held[name]
+        on = [one["RoutingControlName"] for one in row["controls"] if one["RoutingControlState"] == "On"]
+        return [row["addresses"][one] for one in on or row["addresses"]]
+
+    def broken(self) -> web.Response:
+        return _error(
+            500, "InternalServerException", "There was an unexpected error during processing of the request."
+        )
+
+    async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
+        region = request.path.split("/")[1]
+        if region not in REGIONS or (region == REGIONS[0] and self.faults.us_east_1):
+            await self._drop_connection(request)
+        if region in self.unavailable:
+            return _error(
+                503, "EndpointTemporarilyUnavailableException", "The cluster endpoint isn't available."
+            )
+        if self.faults.expired:
+            return _error(
+                400, "ExpiredTokenException", "The security token included in the request is expired"
+            )
+        if problem := signature_problem(
+            request.method, request.raw_path, request.headers, body, {KEY: TOKEN}, region
+        ):
+            return _error(400, "InvalidSignatureException", problem[1])
+        if self.throttled():
+            return _error(429, "ThrottlingException", "Rate exceeded")
+        sent = json.loads(body)
+        controls = {one["RoutingControlArn"]: one for row in self.held.values() for one in row["controls"]}
+        match request.headers.get("X-Amz-Target"):
+            case "ToggleCustomerAPI.ListRoutingControls" if sent.get("ControlPanelArn") == PANEL:
+                start = int(sent.get("NextToken", 0))
+                end = start + self.page_size
+                more = {"NextToken": str(end)} if end < len(controls) else {}
+                return web.json_response(
+                    {"RoutingControls": [*controls.values()][start:end], **more}, content_type=JSON
+                )
+            case "ToggleCustomerAPI.UpdateRoutingControlStates":
+                return await self._update(request, sent, controls)
+        return _error(404, "ResourceNotFoundException", "The control panel was not found.")
+
+    async def _update(self, request: web.Request, sent: Row, controls: dict[str, Row]) -> web.Response:
+        if self.faults.denied:
+            said = "User is not authorized to perform: route53-recovery-cluster:UpdateRoutingControlStates"
+            return _error(403, "AccessDeniedException", said)
+        states = {
+            one["RoutingControlArn"]: one["RoutingControlState"]
+            for one in sent["UpdateRoutingControlStateEntries"]
+        }
+        if not states or not set(states.values()) <= {"On", "Off"} or "SafetyRulesToOverride" in sent:
+            return _error(400, "ValidationException", "The request is not valid.")
+        if not states.keys() <= controls.keys():
+            return _error(404, "ResourceNotFoundException", "The routing control was not found.")
+        on = sum(states.get(arn, one["RoutingControlState"]) == "On" for arn, one in controls.items())
+        if not self.on_range[0] <= on <= self.on_range[1]:
+            return _error(409, "ConflictException", "The update violates a safety rule.")
+        for arn, state in states.items():
+            controls[arn]["RoutingControlState"] = state
+        return await self._changed(request, web.json_response({}, content_type=JSON))
+
+
+def _error(status: int, code: str, message: str) -> web.Response:
+    return web.json_response({"__type": code, "message": message}, status=status, content_type=JSON)

@@ -1,0 +1,138 @@
+"""A strict stand-in for Cloudflare's load balancers, after the types of its SDK. It takes no change of a pool."""
+
+import hashlib
+import json
+import math
+from collections.abc import Sequence
+from typing import Any
+
+from aiohttp import web
+
+from failover.lab.providers.accounts import CLOUDFLARE_ZONE
+from failover.lab.providers.switches import TOKEN, TTL, Place, Row, SwitchFake
+
+ACCOUNT = "a" * 32
+MAPS = ("region_pools", "country_pools", "pop_pools")
+EDITABLE = {"default_pools", "fallback_pool", "random_steering", *MAPS}
+
+
+def id_of(name: str) -> str:
+    """The id of the pool or balancer with this name."""
+    return hashlib.sha256(name.encode()).hexdigest()[:32]
+
+
+class CloudflareLBFake(SwitchFake):
+    """A row has the `balancer`, and the account's `pools` that it uses."""
+
+    @staticmethod
+    def written(name: str, places: Sequence[Place]) -> Row:
+        """The first pool is also the fallback. One that rests off has the weight 0."""
+        ids = [id_of(one.name) for one in places]
+        weights = {id_of(one.name): 0.5 if one.on else 0 for one in places}
+        balancer = {
+            "id": id_of(name),
+            "name": name.rstrip("."),
+            "enabled": True,
+            "proxied": False,
+            "ttl": TTL,
+        }
+        balancer |= {"steering_policy": "random", "default_pools": ids, "fallback_pool": ids[0]}
+        balancer |= {"random_steering": {"default_weight": 1, "pool_weights": weights}} | {
+            one: {} for one in MAPS
+        }
+        pools = [
+            {
+                "id": id_of(one.name),
+                "name": one.name,
+                "enabled": True,
+                "origins": [{"address": one.address, "enabled": True}],
+            }
+            for one in places
+        ]
+        return {"name": name, "balancer": balancer, "pools": pools}
+
+    @staticmethod
+    def zone_fields(endpoint: str) -> Row:
+        return {"zoneId": CLOUDFLARE_ZONE, "account": ACCOUNT, "endpoint": endpoint}
+
+    def credentials(self) -> str:
+        return TOKEN
+
+    @property
+    def pools(self) -> dict[str, Row]:
+        return {one["id"]: one for row in self.held.values() for one in row["pools"]}
+
+    def served(self, name: str) -> list[str]:
+        balancer = self.held[name]["balancer"]
+        pools = [one for one in balancer["default_pools"] if self.pools[one]["enabled"]]
+        if balancer["steering_policy"] == "random":
+            weights = balancer["random_steering"]
+            pools = [one for one in pools if weights["pool_weights"].get(one, weights["default_weight"])]
+        else:
+            pools = pools[:1]
+        return [
+            one["address"]
+            for pool in pools or [balancer["fallback_pool"]]
+            for one in self.pools[pool]["origins"]
+        ]
+
+    def broken(self) -> web.Response:
+        return _error(500, 1000, "internal server error")
+
+    async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
+        if self.faults.expired or request.headers.get("Authorization") != f"Bearer {TOKEN}":
+            return _error(401, 10000, "Authentication error")
+        if self.throttled():
+            answer = _error(429, 971, "Please wait and consider throttling your request speed")
+            answer.headers["Retry-After"] = "1"
+            return answer
+        balancers = {row["balancer"]["id"]: row["balancer"] for row in self.held.values()}
+        match request.method, request.path.strip("/").split("/"):
+            case "GET", ["zones", zone, "load_balancers"] if zone == CLOUDFLARE_ZONE:
+                return self._page(request, list(balancers.values()))
+            case "GET", ["accounts", account, "load_balancers", "pools"] if account == ACCOUNT:
+                return self._page(request, list(self.pools.values()))
+            case "PATCH", ["zones", zone, "load_balancers", key] if (
+                zone == CLOUDFLARE_ZONE and key in balancers
+            ):
+                if self.faults.denied:
+                    return _error(403, 10000, "Authentication error")
+                fields = json.loads(body)
+                if problem := self._problem(fields, balancers[key] | fields):
+                    return _error(400, 1002, f"{problem}: validation failed")
+                balancers[key] |= fields
+                return await self._changed(request, _result(balancers[key]))
+        return _error(
+            404, 7003, f"Could not route to {request.path}, perhaps your object identifier is invalid?"
+        )
+
+    def _problem(self, fields: Row, after: Row) -> str:
+        lists = [after["default_pools"], *(pools for one in MAPS for pools in after[one].values())]
+        weights = after["random_steering"].get("pool_weights", {})
+        named = {after["fallback_pool"], *weights, *(pool for one in lists for pool in one)}
+        rules = {
+            "a field is unknown": fields.keys() <= EDITABLE,
+            "a list of pools is empty or repeats one": all(
+                one and len(set(one)) == len(one) for one in lists
+            ),
+            "a pool does not exist": named <= self.pools.keys(),
+            "a weight is not between 0 and 1": all(0 <= one <= 1 for one in weights.values()),
+        }
+        return next((problem for problem, holds in rules.items() if not holds), "")
+
+    def _page(self, request: web.Request, items: list[Row]) -> web.Response:
+        page, size = int(request.query.get("page", 1)), self.page_size
+        shown = items[(page - 1) * size : page * size]
+        counts = {"count": len(shown), "total_count": len(items), "total_pages": math.ceil(len(items) / size)}
+        return _result(shown, result_info={"page": page, "per_page": size, **counts})
+
+
+def _result(result: Any, **more: Any) -> web.Response:
+    return web.json_response({"success": True, "errors": [], "messages": [], "result": result, **more})
+
+
+def _error(status: int, code: int, message: str) -> web.Response:
+    errors = [{"code": code, "message": message}]
+    return web.json_response(
+        {"success": False, "errors": errors, "messages": [], "result": None}, status=status
+    )

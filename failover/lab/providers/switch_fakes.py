@@ -1,0 +1,12 @@
+"""The stand-in of each switch, by its provider's name."""
+
+from failover.lab.providers.arc import ArcFake
+from failover.lab.providers.cloudflare_lb import CloudflareLBFake
+from failover.lab.providers.switches import SwitchFake
+from failover.lab.providers.traffic_manager import TrafficManagerFake
+
+SWITCH_FAKES: dict[str, type[SwitchFake]] = {
+    "cloudflare-lb": CloudflareLBFake,
+    "traffic-manager": TrafficManagerFake,
+    "arc": ArcFake,
+}

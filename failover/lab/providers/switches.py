@@ -1,0 +1,92 @@
+"""The base class of the stand-ins of switches. Their name servers answer with the members that get clients."""
+
+import time
+from abc import abstractmethod
+from collections.abc import Callable, Iterable, Sequence
+from copy import deepcopy
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from aiohttp import web
+
+from failover.lab.providers.shared import Bucket, ServedRecords, ZoneServers
+from failover.lab.providers.standin import StandIn
+
+TTL = 5
+TOKEN = "lab-switch-token"  # noqa: S105
+Row = dict[str, Any]
+
+
+class Place(NamedTuple):
+    """A member as its owner sets it up."""
+
+    name: str
+    address: str
+    on: bool = True
+
+
+class SwitchFake(StandIn):
+    """`held`: by DNS name, the vendor's objects. `changes`: how many were made. `page_size`: of lists.
+
+    `fail_after`: so many changes are made and then answered with a server error. `after_change`: called after each.
+    """
+
+    def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0)) -> None:
+        super().__init__(ZoneServers(apex, ports=ports), Bucket(rate=50, burst=1200), time.monotonic)
+        self.held: dict[str, Row] = {}
+        self.changes, self.fail_after, self.page_size = 0, 0, 100
+        self.after_change: Callable[[], None] = lambda: None
+
+    @staticmethod
+    @abstractmethod
+    def written(name: str, places: Sequence[Place]) -> Row:
+        """The objects of a name whose members share its clients, with the key `name`."""
+
+    @staticmethod
+    @abstractmethod
+    def zone_fields(endpoint: str) -> Row:
+        """The vendor's fields of a DNSZone document."""
+
+    @abstractmethod
+    def served(self, name: str) -> list[str]:
+        """The addresses that get the clients of a name."""
+
+    @abstractmethod
+    def credentials(self) -> str:
+        """The text of a credentials file."""
+
+    def write_credentials(self, path: Path) -> Path:
+        """Write it, readable by its owner only."""
+        path.touch(mode=0o600)
+        path.write_text(self.credentials())
+        return path
+
+    def put(self, *rows: Row) -> None:
+        """Set names up, as their owner would."""
+        self.held |= {row["name"]: deepcopy(row) for row in rows}
+        self.publish()
+
+    def rows(self) -> list[Row]:
+        """The objects of all names."""
+        return deepcopy(list(self.held.values()))
+
+    def publish(self) -> None:
+        served = {name: tuple((1.0, (one,)) for one in self.served(name)) for name in self.held}
+        self.name_servers.publish(
+            {
+                (name, "A"): ServedRecords(ttl=TTL, choices=choices)
+                for name, choices in served.items()
+                if choices
+            }
+        )
+
+    async def _changed(self, request: web.Request, answer: web.Response) -> web.Response:
+        """The answer to a change that was made."""
+        self.changes += 1
+        self.after_change()
+        self.publish()
+        if self.faults.lose_answers > 0:
+            self.faults.lose_answers -= 1
+            await self._drop_connection(request)
+        self.fail_after, fails = max(0, self.fail_after - 1), self.fail_after > 0
+        return self.broken() if fails else answer

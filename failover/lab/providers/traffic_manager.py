@@ -1,0 +1,105 @@
+"""A strict stand-in for one profile of Azure Traffic Manager, after the models of its SDK."""
+
+import json
+from collections.abc import Sequence
+
+from aiohttp import web
+
+from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION
+from failover.lab.providers.switches import TOKEN, TTL, Place, Row, SwitchFake
+
+PROFILE = "lab"
+TYPE = "Microsoft.Network/trafficManagerProfiles"
+ID = f"/subscriptions/{AZURE_SUBSCRIPTION}/resourceGroups/{AZURE_GROUP}/providers/{TYPE}/{PROFILE}"
+STATUSES = ("Enabled", "Disabled")
+
+
+class TrafficManagerFake(SwitchFake):
+    """A row has the `profile`. The API knows that of the first name."""
+
+    @staticmethod
+    def written(name: str, places: Sequence[Place]) -> Row:
+        endpoints = [
+            {
+                "id": f"{ID}/externalEndpoints/{one.name}",
+                "name": one.name,
+                "type": f"{TYPE}/externalEndpoints",
+                "properties": {
+                    "target": one.address,
+                    "endpointStatus": STATUSES[not one.on],
+                    "weight": 50,
+                    "priority": rank,
+                },
+            }
+            for rank, one in enumerate(places, 1)
+        ]
+        dns = {"relativeName": PROFILE, "fqdn": f"{PROFILE}.trafficmanager.example", "ttl": TTL}
+        own = {
+            "profileStatus": "Enabled",
+            "trafficRoutingMethod": "Weighted",
+            "dnsConfig": dns,
+            "endpoints": endpoints,
+        }
+        return {
+            "name": name,
+            "profile": {"id": ID, "name": PROFILE, "type": TYPE, "location": "global", "properties": own},
+        }
+
+    @staticmethod
+    def zone_fields(endpoint: str) -> Row:
+        where = {"subscription": AZURE_SUBSCRIPTION, "resourceGroup": AZURE_GROUP}
+        return {**where, "trafficManagerProfile": PROFILE, "endpoint": endpoint}
+
+    def credentials(self) -> str:
+        return json.dumps({"accessToken": TOKEN})
+
+    def served(self, name: str) -> list[str]:
+        profile = self.held[name]["profile"]["properties"]
+        endpoints = sorted(
+            (one["properties"] for one in profile["endpoints"]), key=lambda one: one["priority"]
+        )
+        on = [one["target"] for one in endpoints if one["endpointStatus"] == "Enabled"]
+        return on[:1] if profile["trafficRoutingMethod"] == "Priority" else on
+
+    def broken(self) -> web.Response:
+        return _error(500, "InternalServerError", "An error has occurred.")
+
+    async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
+        if self.faults.expired or request.headers.get("Authorization") != f"Bearer {TOKEN}":
+            return _error(
+                401,
+                "ExpiredAuthenticationToken",
+                "The access token expiry UTC time is earlier than current UTC time.",
+            )
+        if "api-version" not in request.query:
+            return _error(
+                400,
+                "MissingApiVersionParameter",
+                "The api-version query parameter is required for all requests.",
+            )
+        if self.throttled():
+            answer = _error(429, "TooManyRequests", "The request is being throttled.")
+            answer.headers["Retry-After"] = "1"
+            return answer
+        profile, path = next(iter(self.held.values()))["profile"], request.path.lower()
+        if (request.method, path) == ("GET", ID.lower()):
+            return web.json_response(profile)
+        endpoint = next(
+            (one for one in profile["properties"]["endpoints"] if one["id"].lower() == path), None
+        )
+        if request.method != "PATCH" or endpoint is None:
+            return _error(404, "NotFound", f"The resource {request.path} was not found.")
+        if self.faults.denied:
+            said = (
+                f"The client does not have authorization to perform action '{TYPE}/externalEndpoints/write'."
+            )
+            return _error(403, "AuthorizationFailed", said)
+        sent = json.loads(body)
+        if sent not in [{"properties": {"endpointStatus": one}} for one in STATUSES]:
+            return _error(400, "BadRequest", "This stand-in takes a change of endpointStatus alone.")
+        endpoint["properties"] |= sent["properties"]
+        return await self._changed(request, web.json_response(endpoint))
+
+
+def _error(status: int, code: str, message: str) -> web.Response:
+    return web.json_response({"error": {"code": code, "message": message}}, status=status)
