@@ -75,6 +75,7 @@ LABS = (
     "rendering/test_in_a_lab.py",
     "servers/",
     "steering/",
+    "switches/test_runs.py",
 )
 """These start labs or servers of their own, and wait for real time."""
 COMPUTE_FOR_LONG = (

@@ -41,7 +41,7 @@ def rules_table() -> str:
 
 def providers_table() -> str:
     """What each DNS provider can hold, from the table that policies are checked against."""
-    able = list(CAPABILITIES.values())
+    able = [one for one in CAPABILITIES.values() if not one.switch]
     rows = {
         "weight of a record": [f"0 to {one.weight_max}" if one.weights else "none" for one in able],
         "addresses under one name": [_at_most(one.values_max, one) for one in able],

@@ -11,6 +11,7 @@ import pytest
 
 from failover.dnszones import open_zone
 from failover.dnszones.route53.zone import Route53Zone
+from failover.dnszones.switches.zone import SwitchZone
 from failover.model.ids import ClusterName
 from failover.model.journal import Run, RunState, StepState
 from failover.model.plan import RunKind
@@ -101,6 +102,8 @@ async def story(policy: Policy, **replicas: int) -> AsyncIterator[Story]:
     if isinstance(zone, Route53Zone):
         await zone.prepare((), await zone.find_checks(()))
     told = Story(fleet)
+    if isinstance(zone, SwitchZone):
+        zone.memory.store = told.controller.ports.store
     zones: Any = told.controller.ports.zones
     zones[zone.name] = zone
     fleet.start_vantages()
