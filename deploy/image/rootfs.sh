@@ -11,7 +11,8 @@ umask 022
 "$python" - >"$work/requirements.txt" <<'END'
 import tomllib
 project = tomllib.load(open("pyproject.toml", "rb"))["project"]
-print(*project["dependencies"], *project["optional-dependencies"]["apprise"], sep="\n")
+extras = [project["optional-dependencies"][name] for name in ("apprise", "azure", "cloudflare")]
+print(*project["dependencies"], *(one for extra in extras for one in extra), sep="\n")
 END
 install=("$python" -m pip install --quiet --no-compile --root-user-action ignore --target "$work/site")
 "${install[@]}" --python-version 3.11 --only-binary :all: --platform "manylinux_2_28_$(uname -m)" --platform "manylinux2014_$(uname -m)" \

@@ -82,7 +82,8 @@ class ScratchZone:
 
     def _record_set(self, label: str, **routing: Any) -> RecordSet:
         name = f"{label}.{scratch_root(self.entry.apex)}"
-        return RecordSet(name=name, record_type=RecordType.A, ttl=TTL_S, values=ADDRESSES, **routing)
+        ttl = max(TTL_S, self.zone.capabilities.minimum_ttl)
+        return RecordSet(name=name, record_type=RecordType.A, ttl=ttl, values=ADDRESSES, **routing)
 
     def mono(self) -> float:
         return self._clock.now().mono

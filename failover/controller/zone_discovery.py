@@ -35,6 +35,8 @@ IGNORED = {
     ("route53", Routing.FAILOVER): ("aws_route53_record", "health_check_id"),
     ("clouddns", None): ("google_dns_record_set", "rrdatas"),
     ("clouddns", Routing.WEIGHTED): ("google_dns_record_set", "routing_policy"),
+    ("cloudflare", None): ("cloudflare_dns_record", "content"),
+    ("azure", None): ("azurerm_dns_a_record", "records, tags"),
 }
 """Terraform's resource, and the attribute that a run changes."""
 CREATE_ONLY = "externalDns: create-only"

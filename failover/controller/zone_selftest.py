@@ -10,6 +10,7 @@ from typing import Any
 
 from failover.controller.scratch_zone import ADDRESSES, Displaced, ScratchZone
 from failover.controller.zone_checks import chosen_zones
+from failover.dnszones.http.rereading import RereadingZone
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.errors import Conflict, FencedOff, Rejected, TargetError, Throttled, Unavailable
@@ -275,13 +276,21 @@ class _Selftest:
         )
         await scratch.change([(held, edited)], fence, fence)
         moves = [(one, _switched(one, ADDRESSES[0], on=False)) for one in (plain, members)]
-        return await self._refused(moves, fence)
+        verdict = await self._refused(moves, fence)
+        if verdict[0] is Result.HOLDS and not self._zone.capabilities.compares:
+            return (
+                Result.HOLDS,
+                "nothing was written, because failover reads the records again right before a change",
+            )
+        return verdict
 
     async def _stale_fence(self) -> Verdict:
         """A newer leader raises the fence after it was read, and leaves the records as they are."""
         scratch = self._scratch
         (plain,), fence = await scratch.read([scratch.plain], scratch.other)
         await scratch.change([(plain, plain)], fence, scratch.next_fence(Epoch(scratch.epoch + 1)))
+        if isinstance(scratch.other, RereadingZone):
+            scratch.other.rereads = False
         return await self._refused([(plain, replace(plain, values=("192.0.2.4",)))], fence)
 
     async def _refused(self, moves: Sequence[tuple[RecordSet, RecordSet]], fence: FenceRecord) -> Verdict:

@@ -1,6 +1,6 @@
 """DNS zones: the only package that talks to DNS providers.
 
-Lives here: adapters that implement `model.ports.DNSZone`, one folder for each provider (RFC 2136, Route 53, Cloud DNS). May
+Lives here: adapters that implement `model.ports.DNSZone`, one folder for each provider. May
 not live here: decisions about records (planner), permits (execution), Kubernetes. Vendors' SDKs are imported at the first use.
 """
 

@@ -1,6 +1,6 @@
 """The process of the lab's DNS: the API and name servers of each provider, and their faults.
 
-`rfc2136` is a primary with a secondary. `route53` and `clouddns` are the stand-ins of `lab.providers`. Several
+`rfc2136` is a primary with a secondary. The others are the stand-ins of `lab.providers`. Several
 providers serve the same zone.
 """
 
@@ -17,8 +17,10 @@ import dns.tsig
 
 from failover.lab.control import listen
 from failover.lab.nameserver import Faults, NameServer, empty_zone
+from failover.lab.providers.azure import AzureFake
 from failover.lab.providers.checkers import Checkers
 from failover.lab.providers.clouddns import CloudDNSFake
+from failover.lab.providers.cloudflare import CloudflareFake
 from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.shared import ProviderFaults
 from failover.lab.refusals import refusal_line
@@ -28,7 +30,8 @@ CHECKED_EVERY_S = 1.0
 ALIAS_TTL = 2
 
 CHECKING: set[asyncio.Task[None]] = set()
-Provider = list[NameServer] | Route53Fake | CloudDNSFake
+Fake = Route53Fake | CloudDNSFake | CloudflareFake | AzureFake
+Provider = list[NameServer] | Fake
 
 
 async def serve(config: dict[str, Any], control: Path) -> None:
@@ -80,9 +83,14 @@ async def _start(config: dict[str, Any], one: dict[str, Any]) -> Provider:
     if one["provider"] == "rfc2136":
         return await _start_servers(config, one["ports"])
     credentials = Path(one["credentials"])
-    fake: Route53Fake | CloudDNSFake
+    fake: Fake
     if one["provider"] == "route53":
         fake = Route53Fake(config["apex"], ports=one["ports"], settle_s=0.1, insync_s=0.5)
+    elif one["provider"] == "cloudflare":
+        fake = CloudflareFake(config["apex"], ports=one["ports"])
+        fake.edge = ""
+    elif one["provider"] == "azure":
+        fake = AzureFake(config["apex"], ports=one["ports"])
     else:
         fake = CloudDNSFake(config["apex"], ports=one["ports"], settle_s=0.3)
     await fake.start(one["api_port"])

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from itertools import cycle
 from typing import Any
 
-from failover.lab.topology import ZONE, Lab, LabCluster
+from failover.lab.topology import ZONE, Lab, LabApplication, LabCluster, ttl_s
 
 WEIGHTS = (50, 30, 20)
 """The clusters' weights in turn. At Cloud DNS they are hundredths."""
@@ -14,7 +14,9 @@ TTL = 5
 
 
 def owner_records(lab: Lab, provider: str) -> list[dict[str, Any]]:
-    """The record sets of all applications in the shape of the provider's API; none in a lab without `steer`."""
+    """The record sets of all applications in the shape of the provider's API; at Route 53 and Cloud DNS only with `steer`."""
+    if provider in ("cloudflare", "azure"):
+        return [row for one in lab.applications for row in _annotated(lab, one, provider)]
     if not lab.steer:
         return []
     names = [f"{application.name}.{ZONE}." for application in lab.applications]
@@ -42,3 +44,22 @@ def _alias(lab: Lab, name: str, cluster: LabCluster, weight: int) -> dict[str, A
             "EvaluateTargetHealth": True,
         },
     }
+
+
+def _annotated(lab: Lab, application: LabApplication, provider: str) -> list[dict[str, Any]]:
+    """Plain addresses with all that an owner can attach to them."""
+    name, clusters = f"{application.name}.{ZONE}", lab.first_clusters(application)
+    if provider == "azure":
+        records = [{"ipv4Address": address} for address in sorted(one.address for one in clusters)]
+        properties = {"TTL": ttl_s(lab), "metadata": {"team": application.name}, "ARecords": records}
+        return [{"name": f"{name}.", "type": "A", "properties": properties}]
+    common = {"name": name, "type": "A", "ttl": 1, "proxied": True, "settings": {}}
+    return [
+        {
+            **common,
+            "content": one.address,
+            "comment": f"ingress of {one.name}",
+            "tags": [f"cluster:{one.name}"],
+        }
+        for one in clusters
+    ]

@@ -263,6 +263,10 @@ class ZoneChange:
     adopt: bool = later(False)
 
 
+PROXIED = "cloudflare API"
+"""The server of the answer about proxied names, whose origins no name server shows."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerAnswer:
     """Answer of one authoritative server. `answered` False: no answer (never taken as empty); `matches`: it serves

@@ -43,7 +43,8 @@ async def test_a_first_change_creates_names_and_fence_and_every_server_answers_t
 
 async def test_a_move_replaces_the_whole_set_and_its_ttl(world: World) -> None:
     zone = world.open()
-    before, after = record("shop", EAST, WEST, ttl=300), record("shop", WEST, ttl=30)
+    short = max(30, zone.capabilities.minimum_ttl)
+    before, after = record("shop", EAST, WEST, ttl=300), record("shop", WEST, ttl=short)
     fence = await create(zone, before)
     who = Writer()
     await zone.change(who.permit(), who.change("plan-1", (before, after), fence_before=fence))

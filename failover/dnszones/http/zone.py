@@ -155,9 +155,9 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         """A sentence for each of these record sets that the provider has locked against changes. Raises TargetError."""
         return []
 
-    @abstractmethod
-    async def _record_sets_used(self) -> Quota:
-        """The number of record sets in the zone, and the limit. Raises TargetError."""
+    async def _record_sets_used(self) -> Quota | None:
+        """The number of record sets in the zone, and the limit, if the provider tells one. Raises TargetError."""
+        return None
 
     @abstractmethod
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -335,10 +335,8 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         record_sets = await self._record_sets_used()
         budget = self._requests.budget
         used = min(max(math.ceil(budget.burst - budget.left), 0), int(budget.burst))
-        return (
-            record_sets,
-            Quota(what="requests at once", used=used, limit=int(budget.burst), lasting=False),
-        )
+        requests = Quota(what="requests at once", used=used, limit=int(budget.burst), lasting=False)
+        return (requests,) if record_sets is None else (record_sets, requests)
 
     def forget(self) -> None:
         """Forget our last change and the fences: another leader may have changed the zone since."""

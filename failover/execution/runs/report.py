@@ -25,7 +25,7 @@ from failover.model.journal import (
     StepFailed,
     StepState,
 )
-from failover.model.records import ServerAnswer
+from failover.model.records import PROXIED, ServerAnswer
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 
 
@@ -288,6 +288,8 @@ def _sentence(run: Run, event: object) -> str:
             answered = sum(server.answered for server in event.verification.servers)
             lags = [server.lag_s for server in event.verification.servers if server.lag_s is not None]
             last = f", the last {max(lags):.1f} s after the change" if lags else ""
+            if any(server.server == PROXIED for server in event.verification.servers):
+                last += "; proxied names were read back at Cloudflare's API only"
             return f"{_what(run, event.step)} served by {answered} of {len(event.verification.servers)} servers{last}"
         case ResolversAsked():
             giving = sum(answer.matches for answer in event.answers)

@@ -1,0 +1,202 @@
+"""Public zones at Azure DNS, which has no batch.
+
+A change writes one record set at a time under `If-Match`, with its epoch in the metadata: first those that only gain values,
+last those that only lose some, and then the fence. So a fence in the zone shows that its whole change is there.
+"""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import dns.rdata
+
+from failover.dnszones.azure.client import AzureClient, Missing
+from failover.dnszones.change_rules import refuse_wide_records
+from failover.dnszones.http.delta import Delta
+from failover.dnszones.http.listing import Listed
+from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
+from failover.dnszones.http.rereading import RereadingZone, Rows, moves_of, txt_value
+from failover.dnszones.http.zone import MALFORMED, RECORD_SETS
+from failover.dnszones.wire.names import absolute_name
+from failover.model.dns_names import canonical_value
+from failover.model.errors import FencedOff, OutcomeUnknown, TargetError, Unavailable
+from failover.model.records import WIRE_TYPES, Quota, RecordSet, RecordType, ZoneChange
+from failover.model.zones import Zone
+
+EPOCH = "failover_epoch"
+"""The key in a record set's metadata."""
+
+PAGE, PAGES_MAX = 1_000, 200
+WRITES, LISTINGS = (0.25, 25.0), (0.07, 12.0)
+"""(share of the account's rate, burst): below a zone's 200 updates and 60 listings a minute."""
+
+
+class AzureZone(RereadingZone):
+    """One zone, whose name at Azure is its apex."""
+
+    def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
+        super().__init__(zone, mono=mono)
+        self._client = AzureClient(zone, "azure.mgmt.dns.DnsManagementClient", last_check=self._last_check)
+        self._path = (zone.resource_group, self._apex.to_text(omit_final_dot=True))
+        self._epoch = 0
+
+    async def _take(self, limit: tuple[float, float], *, urgent: bool) -> None:
+        rate = self._requests.budget.rate * limit[0]
+        await self._requests.budget_of(f"{self._path} {limit}", rate=rate, burst=limit[1]).take(urgent=urgent)
+
+    def _relative(self, name: str) -> str:
+        return absolute_name(name).relativize(self._apex).to_text()
+
+    # -- reading -------------------------------------------------------------------------------------------------------
+
+    async def _list(self, name: str, *, urgent: bool) -> list[Mapping[str, Any]]:
+        """A name is read type by type, because listings are scarce."""
+        found: list[Mapping[str, Any]] = []
+        if name:
+            for kind in ("TXT",) if name.startswith("_failover-") else [one.value for one in WIRE_TYPES]:
+                found += await self._call(self._get, name, kind, urgent=urgent)
+            return found
+        link = None
+        for _ in range(PAGES_MAX):
+            await self._take(LISTINGS, urgent=urgent)
+            page, link = await self._call(self._page, link, urgent=urgent)
+            found += page
+            if not link:
+                return found
+        raise Unavailable(
+            f"{self.where}: the list of record sets has more than {PAGES_MAX} pages", target=self.name
+        )
+
+    def _get(self, name: str, kind: str) -> list[Mapping[str, Any]]:
+        path = (*self._path, self._relative(name), kind)
+        try:
+            return [self._client.ask(lambda sdk, **options: sdk.record_sets.get(*path, **options).as_dict())]
+        except Missing:
+            return []
+
+    def _page(self, link: str | None) -> tuple[list[Mapping[str, Any]], str | None]:
+        def request(sdk: Any, **options: Any) -> tuple[list[Mapping[str, Any]], str | None]:
+            pages = sdk.record_sets.list_by_dns_zone(*self._path, top=PAGE, **options).by_page(link)
+            return [one.as_dict() for one in next(pages)], pages.continuation_token
+
+        return self._client.ask(request)
+
+    def _grouped(
+        self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
+    ) -> dict[Key, ProviderRecords]:
+        found = {}
+        for one in listed:
+            name, kind = absolute_name(one["fqdn"]).to_text(), one["type"].rpartition("/")[2]
+            if kind not in LISTED or (names is not None and name not in names):
+                continue
+            rows = Rows(name=name, kind=kind, ttl=int(one["ttl"]), values=_values(kind, one), held=(one,))
+            target = one.get("target_resource", {}).get("id")
+            if kind in WIRE_TYPES and (target or not rows.values):
+                what = f"alias of {target}" if target else "empty record set"
+                found[name, kind] = replace(rows.listed(), values=(what,), described=True)
+            elif rows.values:
+                found[name, kind] = rows.listed()
+        return found
+
+    def _as_read(self, key: Key, listed: Listed | None = None) -> RecordSet | None:
+        found = super()._as_read(key, listed)
+        if found is not None and found.values[0].startswith(("alias of ", "empty ")):
+            why = f"it is an {found.values[0]}, which failover never replaces: put plain records in its place"
+            return replace(found, unwritable=why)
+        return found
+
+    def _zone(self) -> Any:
+        return self._client.ask(lambda sdk, **options: sdk.zones.get(*self._path, **options))
+
+    async def _record_sets_used(self) -> Quota:
+        zone = await self._call(self._zone)
+        try:
+            used, limit = int(zone.number_of_record_sets), int(zone.max_number_of_record_sets)
+        except MALFORMED as error:
+            raise self._unreadable(repr(error)[:80]) from None
+        return Quota(what=RECORD_SETS, used=used, limit=limit)
+
+    def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        return tuple(getattr(self._zone(), "name_servers", None) or ()), ()
+
+    # -- changing ------------------------------------------------------------------------------------------------------
+
+    def _compared(self, change: ZoneChange) -> ZoneChange:
+        """A newer leader's epoch is in the record sets before it is in the fence."""
+        compared, self._epoch = super()._compared(change), change.fence_after.epoch
+        for item in (one for one in compared.changes if one.before is not None):
+            epoch = self._last_read[item.after.key].raw[0].held[0].get("metadata", {}).get(EPOCH, "")
+            if epoch.isdecimal() and int(epoch) > self._epoch:
+                raise FencedOff(
+                    f"{self.where}: {item.after.label} has epoch {epoch} in its metadata {EPOCH}, and ours is {self._epoch}",
+                    target=self.name,
+                )
+        return compared
+
+    def _refuse_oversize(self, change: ZoneChange, delta: Delta) -> None:
+        able = self.capabilities
+        refuse_wide_records(self.entry, change, plain=able.values_max, weighted=0)
+        if len(change.changes) > able.atomic_names:
+            raise self._too_many(change, f"at most {able.atomic_names} are written under one permit")
+
+    async def _submit_patiently(self, delta: Delta, require_permit: Callable[[], None]) -> str:
+        """Raises OutcomeUnknown if only a part was written: the zone has to be read again."""
+        moves = sorted(moves_of(delta), key=lambda move: _turn(*move))
+        for written, (old, new) in enumerate(moves):
+            one = Delta(deletions=(old,) if old else (), additions=(new,) if new else ())
+            try:
+                await self._take(WRITES, urgent=True)
+                await super()._submit_patiently(one, require_permit)
+            except TargetError as error:
+                if not written:
+                    raise
+                raise OutcomeUnknown(
+                    f"{error}; {written} of {len(moves)} record sets were written before", target=self.name
+                ) from None
+        return ""
+
+    def _submit(self, delta: Delta) -> str:
+        ((old, new),) = moves_of(delta)
+        rows, held = (*delta.additions, *delta.deletions)[0], old.held[0] if old else {}
+        path = (*self._path, self._relative(rows.name), rows.kind)
+
+        def request(sdk: Any, **options: Any) -> None:
+            condition = {"if_match": held["etag"]} if old else {"if_none_match": "*"}
+            if new is None:
+                sdk.record_sets.delete(*path, **condition, **options)
+                return
+            metadata = {**held.get("metadata", {}), EPOCH: str(self._epoch)}
+            body = {"ttl": new.ttl, "metadata": metadata, **_records(new)}
+            sdk.record_sets.create_or_update(*path, body, **condition, **options)
+
+        self._client.ask(request, changes=True)
+        return ""
+
+
+def _turn(old: Rows | None, new: Rows | None) -> tuple[bool, bool, bool]:
+    """Orders the writes: gains, replacements, losses, the fence."""
+    before, after = (set(one.values if one else ()) for one in (old, new))
+    is_fence = any(one and one.kind == "TXT" for one in (old, new))
+    return is_fence, bool(before - after), not after - before
+
+
+def _values(kind: str, held: Mapping[str, Any]) -> tuple[str, ...]:
+    if kind == "TXT":
+        return tuple(txt_value(one["value"]) for one in held.get("txt_records", ()))
+    if kind == "NS":
+        return tuple(absolute_name(one["nsdname"]).to_text() for one in held.get("ns_records", ()))
+    records = [*held.get("a_records", ()), *held.get("aaaa_records", ()), held.get("cname_record", {})]
+    return tuple(canonical_value(RecordType(kind), value) for one in records for value in one.values())
+
+
+def _records(rows: Rows) -> dict[str, Any]:
+    if rows.kind == "CNAME":
+        return {"cname_record": {"cname": rows.values[0].rstrip(".")}}
+    if rows.kind == "TXT":
+        parsed: list[Any] = [dns.rdata.from_text("IN", "TXT", value) for value in rows.values]
+        return {"txt_records": [{"value": [text.decode() for text in one.strings]} for one in parsed]}
+    field, key = ("a_records", "ipv4_address") if rows.kind == "A" else ("aaaa_records", "ipv6_address")
+    return {field: [{key: value} for value in rows.values]}
+
+
+ADAPTER = AzureZone

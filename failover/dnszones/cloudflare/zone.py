@@ -1,0 +1,159 @@
+"""Zones at Cloudflare. One batch, which is one transaction, holds a change and its fence."""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from failover.dnszones.cloudflare.batch import AUTOMATIC_S, batch_of, kept_key, seconds_of, value_of
+from failover.dnszones.cloudflare.client import BURST, REQUESTS_PER_S, CloudflareClient
+from failover.dnszones.http.delta import Delta
+from failover.dnszones.http.listing import Listed
+from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints
+from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
+from failover.dnszones.http.rereading import RereadingZone, Rows
+from failover.dnszones.http.zone import MALFORMED
+from failover.dnszones.wire.names import absolute_name, canonical_record_set
+from failover.model.errors import Rejected, TargetError, Unavailable
+from failover.model.records import PROXIED, RecordSet, ServerAnswer, ZoneChange
+from failover.model.zones import Zone
+
+BATCH_MAX = 200
+"""Records in one batch on the free plan."""
+
+PAGE, PAGES_MAX = 5_000, 100
+
+
+class CloudflareZone(RereadingZone):
+    """A proxied name has no TTL of its own, and its name servers answer with Cloudflare's addresses."""
+
+    requests_per_s, burst = REQUESTS_PER_S, BURST
+
+    def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
+        super().__init__(zone, mono=mono)
+        self._client = CloudflareClient(zone, last_check=self._last_check)
+        self._proxied: dict[str, bool] = {}
+
+    # -- reading -------------------------------------------------------------------------------------------------------
+
+    async def _list(self, name: str, *, urgent: bool) -> list[Mapping[str, Any]]:
+        """Pages go by position, so a change between two of them could hide a record: the count has to hold."""
+        found: dict[str, Mapping[str, Any]] = {}
+        counts = set()
+        for number in range(1, PAGES_MAX + 1):
+            page = await self._call(self._page, name, number, urgent=urgent)
+            found |= {one["id"]: one for one in page["result"]}
+            counts.add(page["result_info"]["total_count"])
+            if number >= page["result_info"]["total_pages"]:
+                break
+        if counts != {len(found)}:
+            raise Unavailable(
+                f"{self.where}: the list of records is incomplete, or changed while it was read",
+                target=self.name,
+            )
+        return list(found.values())
+
+    def _page(self, name: str, number: int) -> Mapping[str, Any]:
+        query = {"page": number, "per_page": PAGE, **({"name": {"exact": name.rstrip(".")}} if name else {})}
+        return self._client.ask(
+            lambda sdk: sdk.dns.records.with_raw_response.list(zone_id=self.entry.hosted_zone, **query)
+        )
+
+    def _grouped(
+        self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
+    ) -> dict[Key, ProviderRecords]:
+        groups: dict[Key, list[Mapping[str, Any]]] = {}
+        for one in listed:
+            name = absolute_name(one["name"]).to_text()
+            if one["type"] in LISTED and (names is None or name in names):
+                groups.setdefault((name, one["type"]), []).append(one)
+        # One proxied record makes Cloudflare proxy all addresses of its name.
+        proxied = {name for (name, _), held in groups.items() if any(one.get("proxied") for one in held)}
+        self._proxied |= {name: name in proxied for name, _ in groups}
+        return {
+            (name, kind): Rows(
+                name=name,
+                kind=kind,
+                ttl=min(map(seconds_of, held)),
+                values=tuple(map(value_of, held)),
+                held=tuple(held),
+            ).listed()
+            for (name, kind), held in groups.items()
+        }
+
+    def _as_read(self, key: Key, listed: Listed | None = None) -> RecordSet | None:
+        """A proxied name has the policy's TTL: no repair could change its own."""
+        found, named = super()._as_read(key, listed), self._listing.names.get(key)
+        if found is not None and self._proxied.get(key[0]):
+            return replace(found, ttl=named.ttl if named else AUTOMATIC_S)
+        return found
+
+    async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
+        """The name servers show the records that are not proxied, and the API shows the others."""
+        wanted = [canonical_record_set(one) for one in record_sets if not one.unwritable]
+        unsure = [one for one in wanted if self._proxied.get(one.name, True)]
+        try:
+            found = {one.key: one.values for one in await self._read_again(unsure)} if unsure else {}
+        except TargetError as error:  # unknown counts as wrong: no name server can tell
+            detail = f"the records are unknown: {error}"
+            return (ServerAnswer(server=PROXIED, answered=True, matches=False, detail=detail),)
+        hidden = [one for one in unsure if self._proxied.get(one.name)]
+        answers = await super().verify([one for one in wanted if one not in hidden])
+        wrong = "; ".join(
+            f"{one.label} has other records" for one in hidden if found.get(one.key) != one.values
+        )
+        api = ServerAnswer(server=PROXIED, answered=True, matches=not wrong, detail=wrong)
+        return (*answers, api) if hidden else answers
+
+    async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
+        """Resolvers never see the origin of a proxied name."""
+        seen = [one for one in record_sets if not self._proxied.get(one.name)]
+        return await super().ask_resolvers(seen) if seen else ()
+
+    def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        answer = self._client.ask(lambda sdk: sdk.zones.with_raw_response.get(zone_id=self.entry.hosted_zone))
+        try:
+            zone = answer["result"]
+            apex, servers, status = absolute_name(zone["name"]), tuple(zone["name_servers"]), zone["status"]
+        except MALFORMED as error:
+            raise self._unreadable(repr(error)[:80]) from None
+        if apex != self._apex:
+            raise Rejected(
+                f"{self.where}: the zone {self.entry.hosted_zone} is {apex}, not {self._apex}",
+                target=self.name,
+            )
+        rights = zone.get("permissions") or ()
+        said = [] if status == "active" else [f"is {status} at Cloudflare, not active"]
+        if rights and "#dns_records:edit" not in rights:
+            said.append(
+                "Cloudflare does not list the right to edit its records: give the token Zone, DNS, Edit"
+            )
+        return servers, tuple(said)
+
+    # -- changing ------------------------------------------------------------------------------------------------------
+
+    def _keys_to_read(self, change: ZoneChange) -> list[Key]:
+        keys = super()._keys_to_read(change)
+        return [*keys, *(kept_key(name) for name, _ in keys)]
+
+    def _delta(self, change: ZoneChange, hints: MovedHints = NO_HINTS) -> Delta:
+        """The batch is made here, while the records are those that were just compared."""
+        delta = super()._delta(change, hints)
+        return Delta(additions=(batch_of(delta, self._last_read),))
+
+    def _refuse_oversize(self, change: ZoneChange, delta: Delta) -> None:
+        count = sum(len(one) for batch in delta.additions for one in batch.values()) or len(change.changes)
+        if count > BATCH_MAX:
+            raise self._too_many(change, f"{count} records, and a batch holds {BATCH_MAX}")
+
+    def _submit(self, delta: Delta) -> str:
+        batch = delta.additions[0] if delta.additions else batch_of(delta, {})
+        self._client.ask(
+            lambda sdk: sdk.dns.records.with_raw_response.batch(
+                zone_id=self.entry.hosted_zone, extra_body=batch
+            ),
+            changes=True,
+        )
+        return ""
+
+
+ADAPTER = CloudflareZone

@@ -1,0 +1,114 @@
+"""The base class for providers that do not compare a change with the records that it replaces: the adapter does that."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from failover.dnszones.http.api_readback import Progress
+from failover.dnszones.http.delta import Delta
+from failover.dnszones.http.provider_records import Key, ProviderRecords, fence_key, fences_of
+from failover.dnszones.http.zone import ProviderZone
+from failover.dnszones.steering.routing_records import RoutingRecord
+from failover.dnszones.wire.names import canonical_record_set
+from failover.model.errors import Conflict, Rejected
+from failover.model.fences import fence_text
+from failover.model.permit import Permit
+from failover.model.records import WIRE_TYPES, RecordChange, RecordSet, ZoneChange
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rows:
+    """The records of one name and type, with `values` as in a zone file. `held`: the provider's objects, if they were read."""
+
+    name: str
+    kind: str
+    ttl: int
+    values: tuple[str, ...]
+    held: tuple[Any, ...] = ()
+
+    def listed(self) -> ProviderRecords:
+        routed = RoutingRecord(record_type=self.kind, identifier="", targets=self.values, ttl=self.ttl)
+        return ProviderRecords(
+            name=self.name,
+            kind=self.kind,
+            ttl=self.ttl,
+            values=self.values,
+            raw=(self,),
+            routed=(routed,) if self.kind in WIRE_TYPES else (),
+        )
+
+
+def moves_of(delta: Delta) -> Iterator[tuple[Rows | None, Rows | None]]:
+    """(old, new) for each name and type. Raises Conflict for an old one that was not read."""
+    old, new = ({(one.name, one.kind): one for one in side} for side in (delta.deletions, delta.additions))
+    for key in {**new, **old}:
+        if key in old and not old[key].held:
+            raise Conflict(f"{' '.join(key)} is not as it was read")
+        yield old.get(key), new.get(key)
+
+
+class RereadingZone(ProviderZone):
+    """Reads the fence and the records again right before each change. Its objects are `Rows`.
+
+    `rereads`: a selftest sets it to False, so that only the provider can refuse a stale change.
+    """
+
+    rereads = True
+
+    async def _change_once(self, permit: Permit, change: ZoneChange, *, with_hints: bool) -> None:
+        self._require_valid(permit)
+        self._refuse_oversize(change, Delta())
+        if self.rereads:
+            # The fence first: a change that lands after this reading replaces it.
+            fence, keys = fence_key(change.application, self._apex), self._keys_to_read(change)
+            found = await self._fetch([fence], urgent=True)
+            found = await self._fetch(keys, urgent=True) | found
+            names = {name for name, _ in (fence, *keys)}
+            self._last_read = {key: one for key, one in self._last_read.items() if key[0] not in names}
+            self._last_read |= {key: one for key, one in found.items() if key[0] in names}
+        await super()._change_once(permit, self._compared(change), with_hints=with_hints)
+
+    def _keys_to_read(self, change: ZoneChange) -> list[Key]:
+        return [canonical_record_set(item.after).key for item in change.changes]
+
+    def _compared(self, change: ZoneChange) -> ZoneChange:
+        """The change from the records as they were read last. Raises Conflict if they differ in more than their TTL."""
+        fence = next(iter(fences_of(self._last_read, [change.application], self._apex)), None)
+        if fence_text(fence) != fence_text(change.fence_before):
+            raise Conflict("the fence is not as it was read")
+        changes = []
+        for item in change.changes:
+            after = canonical_record_set(item.after)
+            found = self._as_read(after.key)
+            if (found and found.values) != (item.before and canonical_record_set(item.before).values):
+                raise Conflict(f"{after.label} is not as it was read")
+            changes.append(RecordChange(before=found, after=after))
+        return replace(change, changes=tuple(changes))
+
+    def _too_many(self, change: ZoneChange, detail: str) -> Rejected:
+        return Rejected(
+            f"{self.where}, application {change.application}: {len(change.changes)} names do not fit one change: {detail}",
+            target=self.name,
+        )
+
+    def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
+        name, kind = record_set.key
+        return (Rows(name=name, kind=kind, ttl=record_set.ttl, values=record_set.values),)
+
+    def with_values(self, held: Any, values: Sequence[str]) -> Any:
+        return replace(held, values=tuple(values))
+
+    def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
+        return Rows(name=name, kind="TXT", ttl=ttl, values=tuple(values))
+
+    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+        raise Rejected(f"{self.where}: {self.entry.provider} has no routing records", target=self.name)
+
+    def _progress(self, change: str) -> Progress:
+        """These providers tell nothing about a change after they have accepted it."""
+        return Progress.SETTLED
+
+
+def txt_value(strings: Sequence[str]) -> str:
+    """The strings of a TXT record as in a zone file."""
+    return " ".join('"' + one.replace("\\", "\\\\").replace('"', '\\"') + '"' for one in strings)

@@ -1,0 +1,235 @@
+"""A strict stand-in for Azure DNS: one public zone with the API 2018-05-01, its ETags and its errors.
+
+The sources are named in docs/dns.md.
+"""
+
+import json
+import secrets
+import time
+import uuid
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from aiohttp import web
+
+from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION
+from failover.lab.providers.shared import Bucket, Key, ServedRecords, ZoneServers
+from failover.lab.providers.standin import StandIn
+
+VERSION, RECORDS_MAX = "2018-05-01", 20
+FIELDS = {
+    "A": ("ARecords", "ipv4Address"),
+    "AAAA": ("AAAARecords", "ipv6Address"),
+    "CNAME": ("CNAMERecord", "cname"),
+    "NS": ("NSRecords", "nsdname"),
+    "TXT": ("TXTRecords", "value"),
+}
+
+
+class AzureFake(StandIn):
+    """`sets`: the properties of each record set, by relative name and type. `written`: these keys, in the order of the writes.
+
+    These attributes can be set:
+
+    * `page_max`: record sets on a page.
+    * `fail_after`: so many writes are applied and answered with 500.
+    * `before_write`: called with the key of each write before it is checked.
+    """
+
+    def __init__(
+        self,
+        apex: str,
+        *,
+        rate: float = 25.0,
+        burst: float = 250.0,
+        ports: Iterable[int] = (0, 0),
+        mono: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self.apex = apex.rstrip(".").lower()
+        super().__init__(ZoneServers(f"{self.apex}.", ports=ports), Bucket(rate=rate, burst=burst), mono)
+        self.token = secrets.token_urlsafe(30)
+        self.sets: dict[Key, dict[str, Any]] = {}
+        self.written: list[Key] = []
+        self.page_max, self.fail_after = 1000, 0
+        self.before_write: Callable[[Key], None] = lambda _: None
+        self._etags: dict[Key, str] = {}
+        group = f"/subscriptions/{AZURE_SUBSCRIPTION}/resourceGroups/{AZURE_GROUP}"
+        self._id = f"{group}/providers/Microsoft.Network/dnszones/{self.apex}"
+
+    def write_credentials(self, path: Path) -> Path:
+        """Write a token as `az account get-access-token` prints it, readable by its owner only."""
+        path.touch(mode=0o600)
+        path.write_text(json.dumps({"accessToken": self.token, "tokenType": "Bearer"}))
+        return path
+
+    def set_records(self, name: str, kind: str, ttl: int, *values: str) -> None:
+        """Replace a record set, as a person in the portal would. Without values, remove it."""
+        field, part = FIELDS[kind]
+        records = [{part: [one.strip('"')] if kind == "TXT" else one} for one in values]
+        properties = {"TTL": ttl, field: records[0] if kind == "CNAME" else records} if values else None
+        self._write((self._relative(name), kind), properties)
+
+    def put(self, *rows: Mapping[str, Any]) -> None:
+        """Create or replace record sets as `rows` gives them."""
+        for row in rows:
+            self._write((self._relative(row["name"]), row["type"]), dict(row["properties"]))
+
+    def rows(self) -> list[dict[str, Any]]:
+        """All record sets, with their absolute names."""
+        return [
+            {"name": self._fqdn(key), "type": key[1], "properties": self.sets[key]}
+            for key in sorted(self.sets)
+        ]
+
+    def publish(self) -> None:
+        if not self.faults.frozen:
+            served = {
+                (self._fqdn(key), key[1]): ServedRecords(ttl=held["TTL"], choices=((1.0, values),))
+                for key, held in self.sets.items()
+                if (values := _values(key[1], held))
+            }
+            self.name_servers.publish(served)
+
+    def _write(self, key: Key, properties: dict[str, Any] | None) -> None:
+        self.sets.pop(key, None)
+        self._etags.pop(key, None)
+        if properties is not None:
+            self.sets[key], self._etags[key] = properties, str(uuid.uuid4())
+        self.publish()
+
+    def _relative(self, name: str) -> str:
+        return "@" if name == f"{self.apex}." else name.removesuffix(f".{self.apex}.")
+
+    def _fqdn(self, key: Key) -> str:
+        return f"{key[0]}.{self.apex}.".removeprefix("@.")
+
+    # -- the API -------------------------------------------------------------------------------------------------------
+
+    def broken(self) -> web.Response:
+        return _error(500, "InternalServerError", "Encountered internal server error.")
+
+    async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
+        if request.headers.get("Authorization") != f"Bearer {self.token}":
+            return _error(401, "InvalidAuthenticationToken", "The access token is invalid.")
+        if self.faults.expired:
+            return _error(
+                401, "ExpiredAuthenticationToken", "The access token expiry UTC time is earlier than now."
+            )
+        if self.throttled():
+            refusal = _error(429, "TooManyRequests", "The request is being throttled.")
+            refusal.headers["Retry-After"] = "1"
+            return refusal
+        if request.query.get("api-version") != VERSION:
+            return _error(400, "InvalidApiVersionParameter", "The api-version is invalid.")
+        if not f"{request.path.lower()}/".startswith(f"{self._id.lower()}/"):
+            return _error(
+                404, "ParentResourceNotFound", "Can not perform requested operation on nested resource."
+            )
+        match request.method, request.path[len(self._id) :].split("/")[1:]:
+            case "GET", []:
+                counts = {"maxNumberOfRecordSets": 10_000, "numberOfRecordSets": len(self.sets) + 2}
+                told = {**counts, "nameServers": self.name_servers.names, "zoneType": "Public"}
+                return web.json_response(
+                    {"id": self._id, "name": self.apex, "location": "global", "properties": told}
+                )
+            case "GET", ["recordsets" | "all"]:
+                return self._list(request)
+            case "GET", [kind, name] if (name, kind) in self.sets:
+                return web.json_response(self._document((name, kind)))
+            case "GET", [_, name]:
+                return _own_error(
+                    404, "NotFound", f"The resource record '{name}' does not exist in resource group."
+                )
+            case "PUT" | "DELETE", [kind, name] if kind in FIELDS:
+                return await self._change(
+                    request, (name, kind), json.loads(body)["properties"] if body else None
+                )
+        return _own_error(400, "BadRequest", "The request is invalid.")
+
+    def _document(self, key: Key) -> dict[str, Any]:
+        told = {
+            "targetResource": {},
+            **self.sets[key],
+            "fqdn": self._fqdn(key),
+            "provisioningState": "Succeeded",
+        }
+        names = {
+            "id": f"{self._id}/{key[1]}/{key[0]}",
+            "name": key[0],
+            "type": f"Microsoft.Network/dnszones/{key[1]}",
+        }
+        return {**names, "etag": self._etags[key], "properties": told}
+
+    def _list(self, request: web.Request) -> web.Response:
+        start = int(request.query.get("$skipToken", 0))
+        end = start + min(int(request.query.get("$top", 100)), self.page_max)
+        page: dict[str, Any] = {"value": [self._document(key) for key in sorted(self.sets)[start:end]]}
+        if end < len(self.sets):
+            page["nextLink"] = str(request.url.update_query({"$skipToken": end}))
+        return web.json_response(page)
+
+    async def _change(
+        self, request: web.Request, key: Key, properties: dict[str, Any] | None
+    ) -> web.StreamResponse:
+        self.before_write(key)
+        if refusal := self._refusal(request.headers, key, properties):
+            return web.json_response(refusal[1], status=refusal[0])
+        if self.faults.drop_changes > 0:
+            self.faults.drop_changes -= 1
+            await self._drop_connection(request)
+        existed = key in self.sets
+        self._write(key, properties)
+        self.written.append(key)
+        if self.faults.lose_answers > 0:
+            self.faults.lose_answers -= 1
+            await self._drop_connection(request)
+        if self.fail_after > 0:
+            self.fail_after -= 1
+            return self.broken()
+        if properties is None:
+            return web.Response(status=200 if existed else 204)
+        return web.json_response(self._document(key), status=200 if existed else 201)
+
+    def _refusal(
+        self, headers: Mapping[str, str], key: Key, properties: Mapping[str, Any] | None
+    ) -> tuple[int, dict[str, Any]] | None:
+        (name, kind), etag = key, self._etags.get(key)
+        if self.faults.denied:
+            action = f"Microsoft.Network/dnszones/{kind}/write"
+            sentence = f"The client does not have authorization to perform action '{action}'."
+            return 403, {"error": {"code": "AuthorizationFailed", "message": sentence}}
+        stale = headers.get("If-Match", etag) != etag and not self.faults.lax_fences
+        if stale or (etag and headers.get("If-None-Match") == "*"):
+            return 412, {
+                "code": "PreconditionFailed",
+                "message": f"The Record set {name} has been modified or exists.",
+            }
+        if properties is None:
+            return None
+        unknown = set(properties) - {"TTL", "metadata", "targetResource", FIELDS[kind][0]}
+        if unknown or "TTL" not in properties or len(_values(kind, properties)) > RECORDS_MAX:
+            return 400, {"code": "BadRequest", "message": "The record set is invalid."}
+        if any(other == name and beside != kind and "CNAME" in (kind, beside) for other, beside in self.sets):
+            return 409, {
+                "code": "Conflict",
+                "message": "A CNAME record cannot share its name with another record.",
+            }
+        return None
+
+
+def _values(kind: str, properties: Mapping[str, Any]) -> tuple[str, ...]:
+    field, part = FIELDS[kind]
+    records = properties.get(field, [])
+    found = [one[part] for one in ([records] if isinstance(records, dict) else records)]
+    return tuple(" ".join(map(json.dumps, one)) if kind == "TXT" else one for one in found)
+
+
+def _error(status: int, code: str, message: str) -> web.Response:
+    """An error of Resource Manager."""
+    return web.json_response({"error": {"code": code, "message": message}}, status=status)
+
+
+def _own_error(status: int, code: str, message: str) -> web.Response:
+    """An error of Azure DNS itself."""
+    return web.json_response({"code": code, "message": message}, status=status)

@@ -1,0 +1,253 @@
+"""A strict stand-in for Cloudflare DNS: one zone with the API v4, its token, its batch and its rate limit.
+
+The sources are named in docs/dns.md. That a batch fails with 81044 at an unknown id is inferred from single deletions.
+"""
+
+import json
+import math
+import secrets
+import time
+from collections.abc import Callable, Iterable, Mapping
+from ipaddress import IPv4Address, IPv6Address
+from pathlib import Path
+from typing import Any
+
+from aiohttp import web
+
+from failover.lab.providers.accounts import CLOUDFLARE_ZONE
+from failover.lab.providers.shared import Bucket, Key, ServedRecords, ZoneServers
+from failover.lab.providers.standin import StandIn
+from failover.lab.refusals import FENCE_PREFIX, fence_text
+
+BATCH_MAX, LOCKED_OUT_S = 200, 300
+PROXIABLE = ("A", "AAAA", "CNAME")
+FIELDS = {"name", "type", "content", "data", "ttl", "proxied", "comment", "tags", "settings"}
+DEFAULTS: dict[str, Any] = {"ttl": 1, "proxied": False, "comment": None, "tags": [], "settings": {}}
+
+Record = dict[str, Any]
+
+
+class Refused(Exception):
+    """An error of the API, with its code and message."""
+
+
+class CloudflareFake(StandIn):
+    """One zone on the free plan, with tags.
+
+    These attributes can be set:
+
+    * `edge`: the address that proxied names are answered with. With "" they get their origins: the lab has no proxy.
+    * `page_max`: records on a page.
+    * `fail_after`: so many batches are applied and answered with 500.
+    * `locked_out_s`: how long all requests are refused after one too many.
+    """
+
+    def __init__(
+        self,
+        apex: str,
+        *,
+        rate: float = 4.0,
+        burst: float = 1200.0,
+        ports: Iterable[int] = (0, 0),
+        mono: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self.apex = apex.rstrip(".").lower()
+        super().__init__(ZoneServers(f"{self.apex}.", ports=ports), Bucket(rate=rate, burst=burst), mono)
+        self.token = secrets.token_urlsafe(30)
+        self.records: dict[str, Record] = {}
+        self.edge, self.page_max, self.fail_after = "203.0.113.250", 5000, 0
+        self.locked_out_s, self._locked_until = LOCKED_OUT_S, 0.0
+
+    def write_credentials(self, path: Path) -> Path:
+        """Write the token, readable by its owner only."""
+        path.touch(mode=0o600)
+        path.write_text(self.token + "\n")
+        return path
+
+    def set_records(self, name: str, kind: str, ttl: int, *values: str) -> None:
+        """Replace the records of a name and type, as a person in the dashboard would."""
+        name = self._whole(name)
+        self.records = {
+            key: one for key, one in self.records.items() if (one["name"], one["type"]) != (name, kind)
+        }
+        for value in values:
+            number = secrets.token_hex(16)
+            content = value.rstrip(".") if kind == "CNAME" else value
+            self.records[number] = {
+                **DEFAULTS,
+                "id": number,
+                "name": name,
+                "type": kind,
+                "ttl": ttl,
+                "content": content,
+            }
+        self.publish()
+
+    def put(self, *rows: Mapping[str, Any]) -> None:
+        """Replace the records of these names and types, in the API's shape. Raises Refused."""
+        keys = {(self._whole(row["name"]), row["type"]) for row in rows}
+        held = [one for one in self.records.values() if (one["name"], one["type"]) in keys]
+        self.records, _ = self._after({"deletes": held, "posts": rows})
+        self.publish()
+
+    def rows(self) -> list[Record]:
+        """All records without their ids."""
+        found = sorted(self.records.values(), key=lambda one: (one["name"], one["type"], one["content"]))
+        return [{key: value for key, value in one.items() if key != "id"} for one in found]
+
+    def publish(self) -> None:
+        if self.faults.frozen:
+            return
+        proxied = {one["name"] for one in self.records.values() if one["proxied"] and self.edge}
+        groups: dict[Key, list[Record]] = {}
+        for one in self.records.values():
+            if one["name"] not in proxied or one["type"] not in PROXIABLE:
+                groups.setdefault((one["name"] + ".", one["type"]), []).append(one)
+        groups |= {(name + ".", "A"): [{"ttl": 1, "content": self.edge}] for name in proxied}
+        self.name_servers.publish(
+            {
+                key: ServedRecords(
+                    ttl=min(300 if one["ttl"] == 1 else one["ttl"] for one in held),
+                    choices=((1.0, tuple(one["content"] for one in held)),),
+                )
+                for key, held in groups.items()
+            }
+        )
+
+    def _whole(self, name: str) -> str:
+        name = name.rstrip(".").lower()
+        return (
+            self.apex
+            if name == "@"
+            else name
+            if f".{name}".endswith(f".{self.apex}")
+            else f"{name}.{self.apex}"
+        )
+
+    # -- the API -------------------------------------------------------------------------------------------------------
+
+    def broken(self) -> web.Response:
+        return _error(500, 10001, "Internal server error")
+
+    async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
+        if self.faults.expired or request.headers.get("Authorization") != f"Bearer {self.token}":
+            return _error(403, 9109, "Invalid access token")
+        if self._mono() >= self._locked_until and self.throttled():
+            self._locked_until = self._mono() + self.locked_out_s
+        if (left_s := self._locked_until - self._mono()) > 0:
+            refusal = _error(429, 971, "Please wait and consider throttling your request speed")
+            refusal.headers["Retry-After"] = str(math.ceil(left_s))
+            return refusal
+        match request.method, request.path.strip("/").split("/"):
+            case _, ["zones", zone, *_] if zone != CLOUDFLARE_ZONE:
+                return _error(403, 10000, "Authentication error")
+            case "GET", ["zones", _]:
+                rights = [
+                    "#zone:read",
+                    "#dns_records:read",
+                    *([] if self.faults.denied else ["#dns_records:edit"]),
+                ]
+                servers = [one.rstrip(".") for one in self.name_servers.names]
+                told = {"name": self.apex, "status": "active", "name_servers": servers, "permissions": rights}
+                return _result({"id": CLOUDFLARE_ZONE, **told})
+            case "GET", ["zones", _, "dns_records"]:
+                return self._list(request.query)
+            case "POST", ["zones", _, "dns_records", "batch"]:
+                return await self._batch(request, json.loads(body))
+        return _error(400, 7000, "No route for that URI")
+
+    def _list(self, query: Mapping[str, str]) -> web.Response:
+        if unknown := set(query) - {"name.exact", "page", "per_page"}:
+            return _error(400, 1004, f"The stand-in lacks {', '.join(sorted(unknown))}")
+        name = query.get("name.exact", "").lower()
+        found = [one for one in self.records.values() if name in ("", one["name"])]
+        page, size = int(query.get("page", 1)), min(int(query.get("per_page", 100)), self.page_max)
+        missing = "type" if self.faults.untyped else "content" if self.faults.empty else ""
+        shown = [
+            {key: value for key, value in one.items() if key != missing}
+            for one in found[(page - 1) * size : page * size]
+        ]
+        counts = {"count": len(shown), "total_count": len(found), "total_pages": math.ceil(len(found) / size)}
+        return _result(shown, result_info={"page": page, "per_page": size, **counts})
+
+    async def _batch(self, request: web.Request, asked: Mapping[str, Any]) -> web.StreamResponse:
+        if self.faults.denied:
+            return _error(403, 10000, "Authentication error")
+        if self.faults.drop_changes > 0:
+            self.faults.drop_changes -= 1
+            await self._drop_connection(request)
+        try:
+            if sum(map(len, asked.values())) > BATCH_MAX or set(asked) - {
+                "deletes",
+                "patches",
+                "puts",
+                "posts",
+            }:
+                raise Refused(1004, "DNS Validation Error")
+            self.records, done = self._after(asked)
+        except Refused as error:
+            for one in asked.get("posts", ()):
+                if one["name"].startswith(FENCE_PREFIX):
+                    held = [row["content"] for row in self.records.values() if row["name"] == one["name"]]
+                    self.on_refused(str(error.args[0]), fence_text([one["content"]]), fence_text(held))
+            return _error(404 if error.args[0] == 81044 else 400, *error.args)
+        self.publish()
+        if self.faults.lose_answers > 0:
+            self.faults.lose_answers -= 1
+            await self._drop_connection(request)
+        if self.fail_after > 0:
+            self.fail_after -= 1
+            return self.broken()
+        return _result(done)
+
+    def _after(self, asked: Mapping[str, Any]) -> tuple[dict[str, Record], dict[str, list[Record]]]:
+        """The records after a batch, and its result. Raises Refused at the first error."""
+        records, done = dict(self.records), dict[str, list[Record]]()
+        for action in ("deletes", "patches", "puts", "posts"):
+            for one in asked.get(action, ()):
+                number = secrets.token_hex(16) if action == "posts" else one.get("id")
+                held = records.pop(number, None)
+                if held is None and action != "posts":
+                    if action == "deletes" and self.faults.lax_fences:
+                        continue
+                    raise Refused(81044, "Record does not exist.")
+                if action != "deletes":
+                    base = held if held and action == "patches" else DEFAULTS
+                    held = records[number] = self._checked({**base, **one, "id": number}, records.values())
+                done.setdefault(action, []).append(held or {})
+        return records, done
+
+    def _checked(self, one: Record, others: Iterable[Record]) -> Record:
+        if "data" in one:
+            one["content"] = "{priority} {target} {value}".format(**one["data"])
+        if set(one) - FIELDS - {"id"} or not {"name", "type", "content"} <= set(one):
+            raise Refused(1004, "DNS Validation Error")
+        one["name"], kind = self._whole(one["name"]), one["type"]
+        if one["ttl"] != 1 and not 60 <= one["ttl"] <= 86400:
+            raise Refused(9021, "TTL must be between 60 and 86400 seconds, or 1 for Automatic.")
+        if one["proxied"] and kind not in PROXIABLE:
+            raise Refused(9004, "This record type cannot be proxied.")
+        try:
+            {"A": IPv4Address, "AAAA": IPv6Address}.get(kind, str)(one["content"])
+        except ValueError:
+            raise Refused(9005, f"Content for {kind} record is invalid.") from None
+        for other in (row for row in others if row["name"] == one["name"]):
+            kinds = {kind, other["type"]}
+            if (other["type"], other["content"]) == (kind, one["content"]):
+                raise Refused(81058, "An identical record already exists.")
+            if kind == "CNAME" and kinds <= set(PROXIABLE):
+                raise Refused(81053, "An A, AAAA, or CNAME record with that host already exists.")
+            if "CNAME" in kinds and kinds <= set(PROXIABLE):
+                raise Refused(81054, "A CNAME record with that host already exists.")
+        return {**one, "ttl": 1} if one["proxied"] else one
+
+
+def _result(result: Any, **more: Any) -> web.Response:
+    return web.json_response({"result": result, "success": True, "errors": [], "messages": [], **more})
+
+
+def _error(status: int, code: int, message: str) -> web.Response:
+    errors = [{"code": code, "message": message}]
+    return web.json_response(
+        {"result": None, "success": False, "errors": errors, "messages": []}, status=status
+    )

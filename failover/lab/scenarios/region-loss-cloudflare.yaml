@@ -1,0 +1,20 @@
+story: A region is lost and comes back, with the zone at Cloudflare. Its address goes out and in, and in the end its records are proxied, with their owner's comments and tags.
+victim: north
+lab:
+  dns: [cloudflare]
+  applications: [[shop, 3, 6, auto, {policy: {failbackSteps: [100]}}]]
+steps:
+  - wait-healthy
+  - fault: {kind: region, target: north}
+  - wait-run: {state: done, within: 120}
+  - wait-unnamed: {domain: north, within: 30}
+  - wait-verdict: {cluster: north-1, verdict: DOWN, within: 120}
+  - clear: {kind: region, target: north}
+  - wait-verdict: {cluster: north-1, verdict: HEALTHY, within: 120}
+  - sleep: 11
+  - command: [failback, region/north, --yes, --reason, the region is back]
+expect:
+  verdict: DOWN
+  runs: 2
+  state: done
+  home: true
