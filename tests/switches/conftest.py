@@ -122,7 +122,10 @@ class Rig:
 
 
 @pytest.fixture(params=SWITCH_FAKES)
-async def rig(request: pytest.FixtureRequest, folder_of: Any) -> AsyncIterator[Rig]:
+async def rig(
+    request: pytest.FixtureRequest, folder_of: Any, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Rig]:
+    monkeypatch.delenv("SSL_CERT_FILE")  # httpx refuses the suite's empty bundle
     made = Rig(
         request.param,
         folder_of(Zone(name="public", apex="example.test", provider="route53", authoritative=())),
