@@ -2,6 +2,7 @@
 
 import math
 import os
+import ssl
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -91,12 +92,26 @@ class CloudflareClient:
                 base_url=entry.endpoint or API,
                 max_retries=0,
                 timeout=httpx.Timeout(entry.timeout_s, connect=min(entry.timeout_s, CONNECT_MAX_S)),
-                http_client=httpx.Client(event_hooks={"request": [self._before_request]}),
+                http_client=self._http(httpx),
             )
             # The SDK prefers a global key of the environment to the token.
             sdk.api_key = sdk.api_email = sdk.user_service_key = None
             self._sdk = sdk
         return sdk
+
+    def _http(self, httpx: Any) -> Any:
+        """Plain HTTP, which a policy allows only to this machine, needs no authorities: it trusts none."""
+        plain = self._entry.endpoint.startswith("http://")
+        try:
+            return httpx.Client(
+                verify=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT) if plain else True,
+                event_hooks={"request": [self._before_request]},
+            )
+        except (OSError, ValueError, ImportError) as error:
+            raise LocalFault(
+                f"{self._where}: the environment's certificate authorities or proxy cannot be used: {error}",
+                target=self._entry.name,
+            ) from None
 
     def _token(self) -> str:
         file = self._entry.credentials_file

@@ -1,0 +1,223 @@
+"""What Cloudflare and Azure DNS have beyond the contract: their owners' attributes, their errors and their credentials."""
+
+import json
+import ssl
+import sys
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import trustme
+from aiohttp import web
+
+from failover.controller.zone_discovery import discover
+from failover.controller.zone_selftest import STALE_FENCE, selftest
+from failover.model.errors import Conflict, FencedOff, LocalFault, OutcomeUnknown, Throttled, Unavailable
+from failover.model.records import PROXIED, RecordSet, RecordType
+from tests.support.policies import policy
+
+from .vendor_worlds import VendorWorld
+from .worlds import SHOP, ZONE, Writer, create, record, until_effective, values_at
+
+EAST, WEST, NORTH = "192.0.2.10", "198.51.100.10", "203.0.113.10"
+both = pytest.mark.parametrize("world", ["cloudflare", "azure"], indirect=True)
+cloudflare = pytest.mark.parametrize("world", ["cloudflare"], indirect=True)
+azure = pytest.mark.parametrize("world", ["azure"], indirect=True)
+
+
+async def move(world: VendorWorld, *wanted: RecordSet) -> None:
+    """A change by an adapter that remembers nothing."""
+    zone, who = world.open(), Writer()
+    state = await zone.read(wanted, [SHOP])
+    moves = [(state.find(one.name, one.record_type), one) for one in wanted]
+    await zone.change(who.permit(), who.change("plan", *moves, fence_before=state.fence(SHOP)))
+
+
+def owned(world: VendorWorld) -> list[dict[str, Any]]:
+    return [one for one in world.fake.rows() if not one["name"].startswith("_failover-fence")]
+
+
+@both
+async def test_a_selftest_passes_leaves_nothing_and_finds_a_lax_fence(world: VendorWorld) -> None:
+    fleet = replace(policy(), zones=(world.zone,))
+    found = await selftest(fleet, ZONE)
+    assert found["passed"], found
+    assert world.fake.rows() == []
+    world.fake.faults.lax_fences = True
+    rows = (await selftest(fleet, ZONE))["results"]
+    assert next(one["result"] for one in rows if one["assumption"] == STALE_FENCE) != "holds"
+
+
+@both
+async def test_a_list_of_many_pages_is_read_whole_and_discovered(world: VendorWorld) -> None:
+    fleet = replace(policy(), zones=(world.zone,), applications=())
+    names = [record(f"shop{number}", EAST) for number in range(7)]
+    await create(world.open(), *names)
+    world.fake.page_max = 2
+    assert len(await values_at(world.open(), names)) == 7
+    assert "shop6.example.test" in json.dumps(await discover(fleet, ZONE))
+
+
+@both
+@pytest.mark.parametrize(
+    ("fault", "error", "said"),
+    [
+        ("denied", LocalFault, "Authentication error|does not have authorization"),
+        ("expired", LocalFault, "Invalid access token|ExpiredAuthenticationToken"),
+        ("errors", Unavailable, "nternal server error"),
+        ("garbage", Unavailable, "no usable answer"),
+        ("down", Unavailable, "Cloudflare|Azure"),
+    ],
+)
+async def test_a_fault_has_the_vendors_reason(world: VendorWorld, fault: str, error: type, said: str) -> None:
+    setattr(world.fake.faults, fault, True)
+    with pytest.raises(error, match=said):
+        await create(world.open(), record("shop", EAST))
+    assert world.fake.rows() == []
+
+
+@both
+async def test_after_a_429_nothing_is_sent(world: VendorWorld) -> None:
+    zone, world.fake.faults.throttle = world.open(), 1
+    for _ in range(2):
+        with pytest.raises(Throttled, match="throttl") as raised:
+            await zone.read([record("shop")], [])
+        assert raised.value.retry_after_s
+    assert world.fake.requests == 1
+
+
+@both
+@pytest.mark.parametrize("how", ["500", "no answer"])
+async def test_a_change_that_landed_unanswered_is_unknown_and_never_repeated(
+    world: VendorWorld, how: str
+) -> None:
+    zone, who, shop = world.open(), Writer(), record("shop", EAST)
+    world.fake.fail_after, world.fake.faults.lose_answers = (1, 0) if how == "500" else (0, 1)
+    change = who.change("plan", (None, shop))
+    with pytest.raises(OutcomeUnknown, match="may have been made"):
+        await zone.change(who.permit(), change)
+    with pytest.raises(Conflict):
+        await zone.change(who.permit(), change)
+    assert await values_at(zone, [shop]) == {shop.name: (EAST,)}
+
+
+@both
+async def test_a_missing_extra_and_bad_credentials_say_what_to_do(
+    world: VendorWorld, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world.credentials.write_text("not a credential")
+    with pytest.raises(LocalFault, match="credentialsFile"):
+        await world.open().read([record("shop")], [])
+    for module in ("cloudflare", "azure.core.exceptions"):
+        monkeypatch.setitem(sys.modules, module, None)
+    with pytest.raises(LocalFault, match=rf"pip install failover\[{world.zone.provider}\]"):
+        await world.open().read([record("shop")], [])
+
+
+@cloudflare
+@pytest.mark.parametrize("name", ["shop", "*.shop"])
+async def test_proxied_records_return_as_their_owner_wrote_them(world: VendorWorld, name: str) -> None:
+    common = {"name": name, "type": "A", "proxied": True}
+    world.fake.put(
+        *(
+            {**common, "content": one, "comment": f'"é" {one} ' * 9, "tags": [f"at:{one}"]}
+            for one in (EAST, WEST)
+        )
+    )
+    written = owned(world)
+    for values in ((WEST,), (NORTH,), (WEST,), (EAST, WEST)):
+        await move(world, record(name, *values))
+        assert all(one["proxied"] for one in owned(world) if one["type"] == "A")
+        await until_effective(world.open(), record(name, *values))
+    assert owned(world) == written
+    last = (await world.open().verify([record(name, NORTH)]))[-1]
+    assert (last.server, last.matches) == (PROXIED, False)
+
+
+@cloudflare
+async def test_a_cname_keeps_its_record_and_hints_follow_the_addresses(world: VendorWorld) -> None:
+    world.fake.put({"name": "www", "type": "CNAME", "content": "east.example.net", "comment": "ours"})
+    (number,) = world.fake.records
+    await world.outside("shop", "A", 60, EAST)
+    await world.outside("shop", "HTTPS", 60, f'1 . alpn="h2" ipv4hint="{EAST}"')
+    await move(
+        world, record("www", "west.example.net.", kind=RecordType.CNAME, ttl=300), record("shop", WEST)
+    )
+    held = world.fake.records[number]
+    assert (held["content"], held["comment"], held["ttl"]) == ("west.example.net", "ours", 1)
+    assert WEST in next(one["content"] for one in owned(world) if one["type"] == "HTTPS")
+
+
+@azure
+async def test_gains_come_before_losses_and_the_fence_last_and_metadata_stays(world: VendorWorld) -> None:
+    await create(world.open(), record("a", EAST, WEST), record("b", EAST))
+    world.fake.sets["a", "A"]["metadata"]["team"] = "web"
+    await move(world, record("a", WEST), record("b", EAST, WEST))
+    assert [name for name, _ in world.fake.written[-3:]] == ["b", "a", "_failover-fence.shop"]
+    assert world.fake.sets["a", "A"]["metadata"] == {"team": "web", "failover_epoch": "1"}
+
+
+@azure
+async def test_an_edit_in_mid_change_stays_and_the_part_is_told(world: VendorWorld) -> None:
+    await create(world.open(), record("a", EAST), record("b", EAST))
+    world.fake.before_write = lambda key: key[0] == "b" and world.fake.set_records("b", "A", 60, NORTH)
+    with pytest.raises(OutcomeUnknown, match="1 of 3 record sets were written"):
+        await move(world, record("a", WEST), record("b", WEST))
+    assert world.fake.sets["b", "A"]["ARecords"] == [{"ipv4Address": NORTH}]
+
+
+@azure
+async def test_a_newer_epoch_in_the_metadata_fences_off_before_the_fence_does(world: VendorWorld) -> None:
+    await create(world.open(), record("shop", EAST))
+    world.fake.sets["shop", "A"]["metadata"]["failover_epoch"] = "2"
+    with pytest.raises(FencedOff, match="epoch 2"):
+        await move(world, record("shop", WEST))
+
+
+@azure
+async def test_an_alias_is_never_replaced(world: VendorWorld) -> None:
+    world.fake.put({"name": "shop", "type": "A", "properties": {"TTL": 60, "targetResource": {"id": "/ip"}}})
+    (found,) = (await world.open().read([record("shop")], [])).record_sets
+    assert "alias of /ip" in found.unwritable
+
+
+@pytest.fixture
+async def entra(world: VendorWorld, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
+    """A token service on loopback, and the environment that AKS gives a pod."""
+
+    async def token(request: web.Request) -> web.Response:
+        if (await request.post()).get("client_assertion") != "of-the-pod":
+            told = {"error": "invalid_client", "error_description": "AADSTS700024: the assertion has expired"}
+            return web.json_response(told, status=401)
+        return web.json_response(
+            {"access_token": world.fake.token, "expires_in": 3600, "token_type": "Bearer"}
+        )
+
+    authority, context = trustme.CA(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    authority.issue_cert("127.0.0.1").configure_cert(context)
+    authority.cert_pem.write_to_path(tmp_path / "ca.pem")
+    application = web.Application()
+    application.router.add_post("/tenant/oauth2/v2.0/token", token)
+    runner = web.AppRunner(application, shutdown_timeout=0.1)
+    await runner.setup()
+    await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=context).start()
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(tmp_path / "ca.pem"))
+    monkeypatch.setenv("AZURE_AUTHORITY_HOST", f"https://127.0.0.1:{runner.addresses[0][1]}")
+    monkeypatch.setenv("AZURE_TENANT_ID", "tenant")
+    monkeypatch.setenv("AZURE_CLIENT_ID", "client")
+    monkeypatch.setenv("AZURE_FEDERATED_TOKEN_FILE", str(tmp_path / "federated"))
+    yield
+    await runner.cleanup()
+
+
+@azure
+@pytest.mark.usefixtures("entra")
+async def test_a_workload_identity_works_once_its_token_is_good(world: VendorWorld, tmp_path: Path) -> None:
+    zone = world.open(credentials_file="")
+    (tmp_path / "federated").write_text("old")
+    with pytest.raises(LocalFault, match="AADSTS700024"):
+        await create(zone, record("shop", EAST))
+    (tmp_path / "federated").write_text("of-the-pod")
+    await create(zone, record("shop", EAST))
