@@ -130,6 +130,7 @@ async def test_proxied_records_return_as_their_owner_wrote_them(world: VendorWor
     for values in ((WEST,), (NORTH,), (WEST,), (EAST, WEST)):
         await move(world, record(name, *values))
         assert all(one["proxied"] for one in owned(world) if one["type"] == "A")
+        assert not any(EAST in one["content"] for one in owned(world) if one["type"] == "TXT")
         await until_effective(world.open(), record(name, *values))
     assert owned(world) == written
     last = (await world.open().verify([record(name, NORTH)]))[-1]

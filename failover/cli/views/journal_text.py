@@ -5,7 +5,7 @@ from typing import Any
 
 from failover.cli.views.object_names import object_name
 from failover.model.drills import DRILLS
-from failover.model.records import label_of
+from failover.model.records import PROXIED, label_of
 from failover.model.text import some
 
 Row = dict[str, Any]
@@ -181,6 +181,8 @@ def _step_done(row: Row, event: Row, step: Row) -> str:
         agree = sum(1 for item in servers if item["matches"])
         names = ", ".join(change["after"]["name"] for change in step.get("changes", ()))
         where = f"{agree} of {len(servers)} name servers"
+        if any(item["server"] == PROXIED for item in servers):
+            where = f"{agree - 1} of {len(servers) - 1} name servers; proxied names at the {PROXIED} only"
         if len(servers) == 1 and servers[0]["server"].endswith(" API"):
             where = f"the {servers[0]['server']}"
         return "; ".join(

@@ -1,13 +1,13 @@
 """Translates a change into one batch of Cloudflare's API, and keeps each record's proxy status, comment, tags and settings.
 
 A record that stays is not touched, and one whose value is replaced is patched. A record that goes leaves its attributes in
-the TXT record `_failover-kept.<name>`, which is deleted when the value returns.
+the TXT record `_failover-kept.<name>`, which is deleted when the value returns. Its comment and tags become those of that
+record, so they stay out of public DNS.
 """
 
-import json
 from collections.abc import Iterator, Mapping
+from hashlib import sha256
 from typing import Any
-from urllib.parse import quote, unquote
 
 from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.provider_records import Key, ProviderRecords
@@ -18,8 +18,6 @@ from failover.model.records import WIRE_TYPES, RecordType
 AUTOMATIC, AUTOMATIC_S = 1, 300
 """The TTL "Auto", which every proxied record has, and its length."""
 
-TXT_MAX, STRING_MAX = 2_000, 255
-ATTRIBUTES = ("proxied", "comment", "tags", "settings")
 
 Record = Mapping[str, Any]
 Batch = dict[str, list[Record]]
@@ -46,7 +44,7 @@ def seconds_of(record: Record) -> int:
     return AUTOMATIC_S if record["ttl"] == AUTOMATIC else int(record["ttl"])
 
 
-def batch_of(delta: Delta, listed: Mapping[Key, ProviderRecords]) -> Batch:
+def batch_of(delta: Delta, listed: Mapping[Key, ProviderRecords], *, salt: str) -> Batch:
     """The lists `deletes`, `patches` and `posts`. Raises Conflict for records that were not read."""
     batch: Batch = {}
     for old, new in moves_of(delta):
@@ -57,16 +55,16 @@ def batch_of(delta: Delta, listed: Mapping[Key, ProviderRecords]) -> Batch:
             operations += [("posts", _body(new, value)) for value in new.values] if new else []
         else:
             kept = listed.get(kept_key(new.name))
-            operations = list(_move(held, new, kept.raw[0].held if kept else ()))
+            operations = list(_move(held, new, kept.raw[0].held if kept else (), salt))
         for action, body in operations:
             batch.setdefault(action, []).append(body)
     return batch
 
 
-def _move(held: tuple[Record, ...], new: Rows, kept: tuple[Record, ...]) -> Iterator[Operation]:
+def _move(held: tuple[Record, ...], new: Rows, kept: tuple[Record, ...], salt: str) -> Iterator[Operation]:
     proxied = any(one.get("proxied") for one in held)
     leaving = sorted((one for one in held if value_of(one) not in new.values), key=value_of)
-    notes = {(note["type"], note["value"]): (one["id"], note) for one in kept if (note := _note_in(one))}
+    notes = {one["content"].strip('"').partition(" ")[0]: one for one in kept}
 
     def ttl(record: Record) -> Record:
         return {} if record.get("proxied") or seconds_of(record) == new.ttl else {"ttl": new.ttl}
@@ -75,12 +73,9 @@ def _move(held: tuple[Record, ...], new: Rows, kept: tuple[Record, ...]) -> Iter
         if one not in leaving and ttl(one):
             yield "patches", {"id": one["id"], **ttl(one)}
     for value in (one for one in new.values if one not in map(value_of, held)):
-        if (new.kind, value) in notes:
-            number, note = notes[new.kind, value]
-            yield "deletes", {"id": number}
-            # The owner may have switched the name's proxy meanwhile: then the records that are there decide.
-            own = note.get("proxied", proxied)
-            yield "posts", _body(new, value, {**note, "proxied": own})
+        if note := notes.get(_mark(salt, new.kind, value)):
+            yield "deletes", {"id": note["id"]}
+            yield "posts", _body(new, value, {"proxied": proxied, **_attributes_in(note)})
         elif leaving:
             one = leaving.pop(0)
             yield "patches", {"id": one["id"], **_content(new.kind, value), **ttl(one)}
@@ -93,15 +88,15 @@ def _move(held: tuple[Record, ...], new: Rows, kept: tuple[Record, ...]) -> Iter
     mixed = len({bool(one.get("proxied")) for one in held}) > 1
     for one in leaving:
         yield "deletes", {"id": one["id"]}
-        if (stale := notes.get((new.kind, value_of(one)))) is not None:
-            yield "deletes", {"id": stale[0]}
-        if text := _note_of(one, mixed=mixed):
-            name, kind = kept_key(new.name)
-            yield "posts", _body(Rows(name=name, kind=kind, ttl=AUTOMATIC_S, values=()), text)
+        mark = _mark(salt, new.kind, value_of(one))
+        if mark in notes:
+            yield "deletes", {"id": notes[mark]["id"]}
+        if note := _note_of(one, mark, mixed=mixed):
+            yield "posts", note
 
 
 def _body(rows: Rows, value: str, attributes: Record | None = None) -> Record:
-    own = {key: one for key, one in (attributes or {}).items() if key in ATTRIBUTES}
+    own = attributes or {}
     ttl = AUTOMATIC if own.get("proxied") else rows.ttl
     return {"name": rows.name.rstrip("."), "type": rows.kind, "ttl": ttl, **_content(rows.kind, value), **own}
 
@@ -113,21 +108,31 @@ def _content(kind: str, value: str) -> Record:
     return {"content": value.rstrip(".") if kind == "CNAME" else value}
 
 
-def _note_of(record: Record, *, mixed: bool) -> str:
-    """The TXT value that remembers a record; "" if there is nothing to remember, or more than a record holds."""
-    note = {key: record[key] for key in ("comment", "tags") if record.get(key)}
-    note |= {"settings": record["settings"]} if any((record.get("settings") or {}).values()) else {}
-    note |= {"proxied": bool(record.get("proxied"))} if mixed else {}
-    whole = json.dumps({"type": record["type"], "value": value_of(record), **note}, separators=(",", ":"))
-    text = quote(whole, safe="{}[]:,")
-    if not note or len(text) > TXT_MAX:
-        return ""
-    return txt_value([text[at : at + STRING_MAX] for at in range(0, len(text), STRING_MAX)])
+def _mark(salt: str, kind: str, value: str) -> str:
+    """Stands for a value in public DNS, where the origin of a proxied name must not show."""
+    return sha256(f"{salt} {kind} {value}".encode()).hexdigest()[:32]
 
 
-def _note_in(record: Record) -> Record | None:
-    try:
-        note = json.loads(unquote(record["content"].replace('" "', "").strip('"')))
-        return note if isinstance(note["type"], str) and isinstance(note["value"], str) else None
-    except (ValueError, KeyError, TypeError):
+def _note_of(record: Record, mark: str, *, mixed: bool) -> Record | None:
+    """The TXT record that remembers a record; None if there is nothing to remember. `mixed`: only some records are proxied."""
+    private = {key: record[key] for key in ("comment", "tags") if record.get(key)}
+    switches = [key for key, on in (record.get("settings") or {}).items() if on is True]
+    switches += ["proxied" if record.get("proxied") else "unproxied"] if mixed else []
+    if not private and not switches:
         return None
+    name, kind = kept_key(record["name"])
+    return {
+        "name": name,
+        "type": kind,
+        "ttl": AUTOMATIC,
+        "content": txt_value([" ".join((mark, *switches))]),
+        **private,
+    }
+
+
+def _attributes_in(note: Record) -> Record:
+    switches = set(note["content"].strip('"').split()[1:])
+    proxy = switches & {"proxied", "unproxied"}
+    found = {key: note[key] for key in ("comment", "tags") if note.get(key)}
+    found |= {"settings": dict.fromkeys(sorted(switches - proxy), True)} if switches - proxy else {}
+    return found | ({"proxied": "proxied" in proxy} if proxy else {})

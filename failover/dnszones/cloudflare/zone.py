@@ -138,7 +138,7 @@ class CloudflareZone(RereadingZone):
     def _delta(self, change: ZoneChange, hints: MovedHints = NO_HINTS) -> Delta:
         """The batch is made here, while the records are those that were just compared."""
         delta = super()._delta(change, hints)
-        return Delta(additions=(batch_of(delta, self._last_read),))
+        return Delta(additions=(batch_of(delta, self._last_read, salt=self.entry.hosted_zone),))
 
     def _refuse_oversize(self, change: ZoneChange, delta: Delta) -> None:
         count = sum(len(one) for batch in delta.additions for one in batch.values()) or len(change.changes)
@@ -146,7 +146,7 @@ class CloudflareZone(RereadingZone):
             raise self._too_many(change, f"{count} records, and a batch holds {BATCH_MAX}")
 
     def _submit(self, delta: Delta) -> str:
-        batch = delta.additions[0] if delta.additions else batch_of(delta, {})
+        batch = delta.additions[0] if delta.additions else batch_of(delta, {}, salt="")
         self._client.ask(
             lambda sdk: sdk.dns.records.with_raw_response.batch(
                 zone_id=self.entry.hosted_zone, extra_body=batch
