@@ -23,7 +23,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.members import Routing
 from failover.model.owned_names import why_unwritable
 from failover.model.policy import Application, OnShortage, Policy
-from failover.model.records import WIRE_TYPES, RecordSet, RecordType
+from failover.model.records import SWITCHES, WIRE_TYPES, RecordSet, RecordType
 from failover.model.scratch_names import is_scratch
 from failover.model.text import some
 from failover.model.zones import DNSName, Publish, Zone
@@ -260,7 +260,11 @@ class _Survey:
 
     def _line(self, name: DNSName) -> Row:
         """The entry of an Application's `dns`."""
-        zones = [str(one.name) for one in self._policy.zones if one.apex == self._entry.apex]
+        zones = [
+            str(one.name)
+            for one in self._policy.zones
+            if one.apex == self._entry.apex and one.provider not in SWITCHES
+        ]
         line: Row = {"name": name.name.rstrip("."), **({"zones": zones} if zones[1:] else {"zone": zones[0]})}
         if name.steered:
             line["steer"] = True if name.clusters else {"CLUSTER": "SET-IDENTIFIER"}

@@ -17,6 +17,7 @@ from failover.model.policy import Policy
 from failover.model.ports import DNSZone
 from failover.model.records import (
     CAPABILITIES,
+    SWITCHES,
     FenceRecord,
     RecordSet,
     ServerAnswer,
@@ -49,7 +50,11 @@ class ZoneAdapter(DNSZone, ABC):
         """Follow a new policy: the other providers that serve this zone, and the clusters."""
         self.around = Around.of(policy, self.name)
         self.delegated.beside(
-            tuple(one for one in policy.zones if one.apex == self.entry.apex and one.name != self.name)
+            tuple(
+                one
+                for one in policy.zones
+                if one.apex == self.entry.apex and one.name != self.name and one.provider not in SWITCHES
+            )
         )
 
     @abstractmethod

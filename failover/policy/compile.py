@@ -40,7 +40,7 @@ from failover.model.policy import (
     VantageEntry,
     WorkloadRef,
 )
-from failover.model.records import RecordType
+from failover.model.records import SWITCHES, RecordType
 from failover.model.replicas import ReplicaMode
 from failover.model.schedule import JobKind, Schedule
 from failover.model.user import Role, User
@@ -104,7 +104,11 @@ def compile_policy(parsed: Sequence[Parsed], workloads: Workloads | None = None)
     fleets = documents_of(parsed, FleetDocument)
     fleet = compile_fleet(fleets[0])
     index = FleetIndex(fleet)
-    apexes = Counter(absolute_name(item.document.spec.apex) for item in documents_of(parsed, DNSZoneDocument))
+    apexes = Counter(
+        absolute_name(item.document.spec.apex)
+        for item in documents_of(parsed, DNSZoneDocument)
+        if item.document.spec.provider not in SWITCHES
+    )
     zones = tuple(
         sorted(
             (_zone(item, apexes) for item in documents_of(parsed, DNSZoneDocument)),
@@ -281,7 +285,7 @@ def _vantage(one: Any) -> VantageEntry:
 
 def _zone(item: Parsed, apexes: Counter[str]) -> Zone:
     spec = item.document.spec
-    alone = apexes[absolute_name(spec.apex)] == 1
+    alone = spec.provider in SWITCHES or apexes[absolute_name(spec.apex)] == 1
     return Zone(
         name=ZoneName(item.document.metadata.name),
         apex=absolute_name(spec.apex),

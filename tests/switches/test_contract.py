@@ -88,6 +88,7 @@ async def test_refusals_carry_the_vendors_reason_and_leave_no_memory(rig: Rig) -
     with pytest.raises(LocalFault, match=r"(?i)auth"):
         await rig.switch(north=False)
     assert await rig.read() == before
+    assert not (await rig.zone.memory.read())[1].boards
     rig.fake.faults.expired = True
     with pytest.raises(LocalFault, match=r"(?i)expir"):
         await rig.read()

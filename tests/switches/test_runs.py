@@ -3,12 +3,14 @@
 from dataclasses import replace
 
 from failover.lab.providers.switches import Place
+from failover.model.drills import Drill, DrillOutcome, How
 from failover.model.ids import ZoneName
 from tests.steering.owners import ADDRESSES, steering
 from tests.steering.test_losses import story
-from tests.support.policies import NAME
+from tests.support.policies import NAME, policy
+from tests.support.steered_fleet import weighted
 
-from .conftest import Rig
+from .conftest import Rig, only
 
 
 async def test_a_standby_goes_on_and_off_although_the_first_answer_is_an_error(rig: Rig) -> None:
@@ -25,3 +27,27 @@ async def test_a_standby_goes_on_and_off_although_the_first_answer_is_an_error(r
         assert rig.fake.served(NAME) == [ADDRESSES["south"]]
         await told.fail_back()
     assert rig.fake.rows() == written
+
+
+@only("traffic-manager")
+async def test_a_drill_switches_a_member_off_and_on(rig: Rig) -> None:
+    rig.fake.held.clear()
+    rig.fake.put(rig.fake.written(NAME, [Place(f"{one}-1", address) for one, address in ADDRESSES.items()]))
+    rig.fake.held[NAME]["profile"]["properties"]["dnsConfig"]["ttl"] = 1
+    written, zone = rig.fake.rows(), replace(rig.policy.zones[0], name=ZoneName("example-test"))
+    zone = replace(zone, authoritative=policy().zones[0].authoritative)
+    drill = Drill(name="monthly", domains=("region/north",), how=How.REGION, hold_s=1.0)
+    async with story(replace(steering(zone, *ADDRESSES), drills=(drill,)), north=2, south=2, west=2) as told:
+        # Requests by name ask the name servers in memory, which know nothing of the switch.
+        told.fleet.zones[zone.name].set_routing(NAME, weighted(0, 1, 1))
+        await told.fleet.clock.sleep(8)
+        answer = await told.controller.command({"actor": "ada@desk", "verb": "drill-run"})
+        assert answer["outcome"] is None, answer
+        context = told.controller.context
+        await told.fleet.until(
+            lambda: [one for one in context.journal.drills.drills if one.ended], seconds=60
+        )
+        (ended,) = (one.ended for one in context.journal.drills.drills)
+        assert ended is not None
+        assert ended.outcome is DrillOutcome.PASSED, ended.sentence
+    assert (rig.fake.changes, rig.fake.rows()) == (2, written)

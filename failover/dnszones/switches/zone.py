@@ -7,6 +7,7 @@ freezes between its last check and its request can still switch a member.
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from importlib import import_module
@@ -209,6 +210,9 @@ class SwitchZone(ZoneAdapter):
                     raise OutcomeUnknown(
                         f"{error}; a part of the change was accepted", target=self.name
                     ) from None
+                if not isinstance(error, OutcomeUnknown):
+                    with suppress(TargetError):  # else what the owner switches next would pass for ours
+                        await self.memory.write(version, memory, permit.epoch)
                 raise
 
     def _planned(
