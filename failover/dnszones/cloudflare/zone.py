@@ -27,6 +27,7 @@ class CloudflareZone(RereadingZone):
     """A proxied name has no TTL of its own, and its name servers answer with Cloudflare's addresses."""
 
     requests_per_s, burst = REQUESTS_PER_S, BURST
+    direct_max = 1  # requests are scarce, and one page holds most zones
 
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)

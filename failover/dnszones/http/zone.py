@@ -87,6 +87,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     """
 
     requests_per_s, burst = 10.0, 50.0
+    direct_max = DIRECT_MAX
 
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)
@@ -362,10 +363,10 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         memories = {key: memory_key(*key)[0] for key in keys if key[1] != "TXT"}
         try:
             listed: list[Mapping[str, Any]] = []
-            for name in sorted(names) if len(names) <= DIRECT_MAX else [""]:
+            for name in sorted(names) if len(names) <= self.direct_max else [""]:
                 listed += await self._list(name, urgent=urgent)
             found = self._grouped(listed, {*names, *memories.values()})
-            for key, name in memories.items() if len(names) <= DIRECT_MAX else ():
+            for key, name in memories.items() if len(names) <= self.direct_max else ():
                 if key[0] in steered or (key in found and found[key].weights):
                     found |= self._grouped(await self._list(name, urgent=urgent), (name,))
         except MALFORMED as error:
