@@ -9,6 +9,15 @@ RUN_ELSEWHERE = {
     "It needs a lab at Route 53. The scenario `region-loss-steered` plays the same.": (
         "failover lab up --dns route53 --steer",
     ),
+    "It needs a lab with a drill. tests/lab/test_scenarios.py plays the scenario, which types the same.": (
+        "failover lab run drill",
+        "failover lab up --drill",
+        "failover drill run monthly --dry-run",
+        "failover drill run monthly",
+        "failover drill stop",
+        "failover drill list",
+        "failover drill report last",
+    ),
     "It needs notifiers. tests/notifiers/test_lab.py types it.": ("failover notify test",),
     "It never ends. tests/dashboard runs it.": ("failover dashboard --state /var/lib/failover",),
     "It needs a state directory of its own. tests/remote/test_pushing.py runs it.": (

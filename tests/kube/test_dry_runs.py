@@ -143,7 +143,7 @@ async def test_each_kind_names_its_immutable_field_and_only_data_are_not_replace
     assert not seen.immutable
 
 
-async def test_the_server_refuses_the_repeated_entries_that_validate_refuses(real: RealObjects) -> None:
+async def test_the_server_takes_the_repeated_entries_that_kubectl_applies(real: RealObjects) -> None:
     ports = [{"name": "a", "containerPort": 80}, {"name": "b", "containerPort": 80}]
     aliases = [{"ip": "192.0.2.1", "hostnames": [name]} for name in "ab"]
     variables = [{"name": "A", "value": value} for value in "ab"]
@@ -152,7 +152,7 @@ async def test_the_server_refuses_the_repeated_entries_that_validate_refuses(rea
         real.workload(container={"env": variables}),
         real.workload(pod={"hostAliases": aliases}),
     ):
-        assert "duplicate entries for key" in (await real.compare(item))[0].refused
+        assert (await real.compare(item))[0].refused == ""
 
 
 @pytest.mark.parametrize("default", [{}, {"default": 1}])

@@ -345,7 +345,7 @@ async def test_workloads_of_many_namespaces_are_watched(direct: KubeCluster) -> 
     for ref in refs:
         await direct._transport.send("POST", "/api/v1/namespaces", {"metadata": {"name": ref.namespace}})
         item = {"metadata": {"name": ref.name}, "spec": body["spec"] | {"replicas": 0}}
-        await direct._transport.send("POST", list_path(ref.object_kind, ref.namespace), item)
+        await direct._transport.send("POST", list_path(ref), item)
     await asyncio.sleep(1)
     waiting = asyncio.ensure_future(direct.wait_for_change(await direct.read_workloads(refs), 60))
     with suppress(TimeoutError):

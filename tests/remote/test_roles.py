@@ -34,8 +34,9 @@ VIEWER = {
 }
 LIMITED = VIEWER | {"start", "apply", "approve", "abort", "resume-run"}
 RESPONDER = LIMITED | {"pause", "resume", "ack", "cordon", "uncordon", "notify-test", "notify-test-here"}
+RESPONDER |= {"drill-plan", "drill-run", "drill-stop"}
 MAY = {
-    "viewer": VIEWER,
+    "viewer": VIEWER | {"drill-plan"},
     "responder": RESPONDER,
     "lab-admin": RESPONDER
     | {"policy-check", "policy-push", "store-detach", "store-attach", "deployed"}
