@@ -170,6 +170,13 @@ async def test_an_edit_in_mid_change_stays_and_the_part_is_told(world: VendorWor
 
 
 @azure
+async def test_a_write_waits_for_an_operation_that_is_pending(world: VendorWorld) -> None:
+    world.fake.busy = 2
+    await create(world.open(), record("shop", EAST))
+    assert world.fake.sets["shop", "A"]["ARecords"] == [{"ipv4Address": EAST}]
+
+
+@azure
 async def test_a_newer_epoch_in_the_metadata_fences_off_before_the_fence_does(world: VendorWorld) -> None:
     await create(world.open(), record("shop", EAST))
     world.fake.sets["shop", "A"]["metadata"]["failover_epoch"] = "2"

@@ -4,7 +4,7 @@ import pytest
 
 from failover.lab.providers.arc import REGIONS
 from failover.lab.providers.cloudflare_lb import id_of
-from failover.model.errors import Conflict, OutcomeUnknown, Rejected, Unavailable
+from failover.model.errors import Conflict, OutcomeUnknown, Rejected, Throttled, Unavailable
 from tests.support.zone_folder import STEERED
 
 from .conftest import Rig, only
@@ -66,13 +66,27 @@ async def test_nothing_goes_off_when_the_standby_is_deleted_in_between(rig: Rig)
     assert rig.served == ["north", "south"]
 
 
+@only("traffic-manager")
+async def test_a_profile_that_is_being_changed_asks_for_patience(rig: Rig) -> None:
+    rig.fake.busy = 1
+    with pytest.raises(Throttled, match="Conflicting changes"):
+        await rig.switch(north=False)
+
+
+@only("arc")
+async def test_a_collision_with_another_update_is_tried_again(rig: Rig) -> None:
+    rig.fake.busy = 1
+    await rig.switch(north=False)
+    assert rig.served == ["south"]
+
+
 @only("arc")
 async def test_any_endpoint_switches_on_and_off_in_one_call(rig: Rig) -> None:
     rig.fake.faults.us_east_1, rig.fake.unavailable, rig.fake.on_range = True, set(REGIONS[1:4]), (2, 2)
     await rig.switch(north=False, west=True)
     assert (rig.served, rig.fake.changes) == (["south", "west"], 1)
     assert len(await rig.zone.check([])) == 4
-    with pytest.raises(Rejected, match="safety rule"):
+    with pytest.raises(Rejected, match="safetyrule/lab"):
         await rig.switch(south=False)
     rig.fake.unavailable = set(REGIONS)
     with pytest.raises(Unavailable):

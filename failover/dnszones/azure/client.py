@@ -34,6 +34,9 @@ ENVIRONMENT = {
 }
 """The keys of a credentials file, and the variables that count without one. AKS sets those of a workload identity."""
 
+BUSY = ("Another operation is pending", "Conflicting changes were detected")
+"""Azure DNS and Traffic Manager refuse with these words while another write is under way. Lasting conflicts have the same code."""
+
 QUIET_MAX_S = 60.0
 MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 
@@ -152,11 +155,12 @@ class AzureClient:
         status, target = response.status_code, self._entry.name
         code, reason = _reason(response)
         said = f"{self._where}: Azure answers {status}: {reason}"
-        if status == 429:
+        busy = status == 409 and any(words in reason for words in BUSY)
+        if status == 429 or busy:
             after = response.headers.get("Retry-After", "")
             wait_s = min(float(after), QUIET_MAX_S) if after.isdecimal() else 1.0
             self._quiet[changes] = time.monotonic() + wait_s, said
-            return Throttled(said, target=target, retry_after_s=wait_s)
+            return Throttled(said, target=target, retry_after_s=wait_s, account=not busy)
         if status in (401, 403):
             self._sdk = None  # read the credentials again: somebody may correct the file
             return LocalFault(said, target=target)

@@ -153,9 +153,11 @@ class RoutingControls(Switches):
         code, status = response["Error"].get("Code", ""), response["ResponseMetadata"]["HTTPStatusCode"]
         unclear: type[TargetError] = OutcomeUnknown if changes else Unavailable
         kind = REFUSALS.get(code) or (Rejected if 400 <= status < 500 else unclear)
-        return kind(
-            f"{where}: {api} says {code}: {str(response['Error'].get('Message'))[:300]}", target=target
-        )
+        message = str(response["Error"].get("Message"))
+        # AWS asks to try a conflict again. The refusal of a safety rule lasts, and names the rule's ARN.
+        if code == "ConflictException" and "rule" not in message.lower():
+            kind = Unavailable
+        return kind(f"{where}: {api} says {code}: {message[:300]}", target=target)
 
 
 SWITCHES = RoutingControls

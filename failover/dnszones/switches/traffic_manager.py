@@ -40,7 +40,12 @@ class TrafficManager(Switches):
     def set(self, board: Board, states: Mapping[str, bool]) -> None:
         ((key, on),) = states.items()
         kind, _, name = key.partition("/")
-        body = {"properties": {"endpointStatus": "Enabled" if on else "Disabled"}}
+        # Azure's own clients repeat the name and the type of the path.
+        body = {
+            "name": name,
+            "type": f"Microsoft.Network/trafficManagerProfiles/{kind}",
+            "properties": {"endpointStatus": "Enabled" if on else "Disabled"},
+        }
         self._client.ask(
             lambda sdk, **options: sdk.endpoints.update(*self._profile, kind, name, body, **options),
             changes=True,

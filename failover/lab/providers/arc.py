@@ -1,4 +1,4 @@
-"""A strict stand-in for the five endpoints of an ARC cluster, after botocore's model. Each is a path of one port.
+"""A strict stand-in for the five endpoints of an ARC cluster, after the sources in docs/switches.md. Each is a path of one port.
 
 Route 53's API is always dead here: a request for it gets no answer.
 """
@@ -14,6 +14,7 @@ from failover.lab.providers.switches import TOKEN, Place, Row, SwitchFake
 REGIONS = ("us-east-1", "us-west-2", "eu-west-1", "ap-northeast-1", "ap-southeast-2")
 PANEL = "arn:aws:route53-recovery-control::111122223333:controlpanel/lab"
 KEY = "AKIALABSWITCH"
+CONTROLS_PER_CALL = 10
 JSON = "application/x-amz-json-1.0"
 
 
@@ -21,12 +22,13 @@ class ArcFake(SwitchFake):
     """A row has `controls`, and the `addresses` of the records that follow them.
 
     `unavailable`: the regions that refuse. `on_range`: the safety rule, as the least and most controls that are on.
+    `busy`: so many changes are refused because they collide with another.
     """
 
     def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0)) -> None:
         super().__init__(apex, ports=ports)
         self.unavailable: set[str] = set()
-        self.on_range = (1, 100)
+        self.on_range, self.busy = (1, 100), 0
 
     @staticmethod
     def written(name: str, places: Sequence[Place]) -> Row:
@@ -55,7 +57,7 @@ class ArcFake(SwitchFake):
 
     def broken(self) -> web.Response:
         return _error(
-            500, "InternalServerException", "There was an unexpected error during processing of the request."
+            "InternalServerException", "There was an unexpected error during processing of the request."
         )
 
     async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
@@ -63,19 +65,15 @@ class ArcFake(SwitchFake):
         if region not in REGIONS or (region == REGIONS[0] and self.faults.us_east_1):
             await self._drop_connection(request)
         if region in self.unavailable:
-            return _error(
-                503, "EndpointTemporarilyUnavailableException", "The cluster endpoint isn't available."
-            )
+            return _error("EndpointTemporarilyUnavailableException", "The cluster endpoint isn't available.")
         if self.faults.expired:
-            return _error(
-                400, "ExpiredTokenException", "The security token included in the request is expired"
-            )
+            return _error("ExpiredTokenException", "The security token included in the request is expired")
         if problem := signature_problem(
             request.method, request.raw_path, request.headers, body, {KEY: TOKEN}, region
         ):
-            return _error(400, "InvalidSignatureException", problem[1])
+            return _error("InvalidSignatureException", problem[1])
         if self.throttled():
-            return _error(429, "ThrottlingException", "Rate exceeded")
+            return _error("ThrottlingException", "Rate exceeded")
         sent = json.loads(body)
         controls = {one["RoutingControlArn"]: one for row in self.held.values() for one in row["controls"]}
         match request.headers.get("X-Amz-Target"):
@@ -88,27 +86,34 @@ class ArcFake(SwitchFake):
                 )
             case "ToggleCustomerAPI.UpdateRoutingControlStates":
                 return await self._update(request, sent, controls)
-        return _error(404, "ResourceNotFoundException", "The control panel was not found.")
+        return _error("ResourceNotFoundException", "The control panel was not found.")
 
     async def _update(self, request: web.Request, sent: Row, controls: dict[str, Row]) -> web.Response:
         if self.faults.denied:
             said = "User is not authorized to perform: route53-recovery-cluster:UpdateRoutingControlStates"
-            return _error(403, "AccessDeniedException", said)
+            return _error("AccessDeniedException", said)
         states = {
             one["RoutingControlArn"]: one["RoutingControlState"]
             for one in sent["UpdateRoutingControlStateEntries"]
         }
         if not states or not set(states.values()) <= {"On", "Off"} or "SafetyRulesToOverride" in sent:
-            return _error(400, "ValidationException", "The request is not valid.")
+            return _error("ValidationException", "The request is not valid.")
         if not states.keys() <= controls.keys():
-            return _error(404, "ResourceNotFoundException", "The routing control was not found.")
+            return _error("ResourceNotFoundException", "The routing control was not found.")
+        if len(states) > CONTROLS_PER_CALL:
+            return _error("ServiceLimitExceededException", "The call has too many routing controls.")
+        if self.busy > 0:
+            self.busy -= 1
+            return _error("ConflictException", "Another update is under way.")
         on = sum(states.get(arn, one["RoutingControlState"]) == "On" for arn, one in controls.items())
         if not self.on_range[0] <= on <= self.on_range[1]:
-            return _error(409, "ConflictException", "The update violates a safety rule.")
+            return _error("ConflictException", f"The update is blocked by {PANEL}/safetyrule/lab")
         for arn, state in states.items():
             controls[arn]["RoutingControlState"] = state
         return await self._changed(request, web.json_response({}, content_type=JSON))
 
 
-def _error(status: int, code: str, message: str) -> web.Response:
+def _error(code: str, message: str) -> web.Response:
+    """Every refusal has the status 400, also that of an unavailable endpoint: only the code tells them apart."""
+    status = 500 if code == "InternalServerException" else 400
     return web.json_response({"__type": code, "message": message}, status=status, content_type=JSON)

@@ -34,6 +34,7 @@ class AzureFake(StandIn):
 
     * `page_max`: record sets on a page.
     * `fail_after`: so many writes are applied and answered with 500.
+    * `busy`: so many writes are refused with 409, because an earlier one is still queued.
     * `before_write`: called with the key of each write before it is checked.
     """
 
@@ -51,7 +52,7 @@ class AzureFake(StandIn):
         self.token = secrets.token_urlsafe(30)
         self.sets: dict[Key, dict[str, Any]] = {}
         self.written: list[Key] = []
-        self.page_max, self.fail_after = 1000, 0
+        self.page_max, self.fail_after, self.busy = 1000, 0, 0
         self.before_write: Callable[[Key], None] = lambda _: None
         self._etags: dict[Key, str] = {}
         group = f"/subscriptions/{AZURE_SUBSCRIPTION}/resourceGroups/{AZURE_GROUP}"
@@ -147,10 +148,18 @@ class AzureFake(StandIn):
                 )
         return _own_error(400, "BadRequest", "The request is invalid.")
 
+    def _apex_sets(self) -> dict[Key, dict[str, Any]]:
+        """The two record sets that Azure creates with a zone, and lists with the others."""
+        servers = self.name_servers.names
+        return {
+            ("@", "NS"): {"TTL": 172_800, "NSRecords": [{"nsdname": one} for one in servers]},
+            ("@", "SOA"): {"TTL": 3600, "SOARecord": {"host": servers[0], "serialNumber": 1}},
+        }
+
     def _document(self, key: Key) -> dict[str, Any]:
         told = {
             "targetResource": {},
-            **self.sets[key],
+            **(self.sets.get(key) or self._apex_sets()[key]),
             "fqdn": self._fqdn(key),
             "provisioningState": "Succeeded",
         }
@@ -159,13 +168,14 @@ class AzureFake(StandIn):
             "name": key[0],
             "type": f"Microsoft.Network/dnszones/{key[1]}",
         }
-        return {**names, "etag": self._etags[key], "properties": told}
+        return {**names, "etag": self._etags.get(key, str(uuid.UUID(int=0))), "properties": told}
 
     def _list(self, request: web.Request) -> web.Response:
         start = int(request.query.get("$skipToken", 0))
         end = start + min(int(request.query.get("$top", 100)), self.page_max)
-        page: dict[str, Any] = {"value": [self._document(key) for key in sorted(self.sets)[start:end]]}
-        if end < len(self.sets):
+        keys = sorted(self._apex_sets() | self.sets)
+        page: dict[str, Any] = {"value": [self._document(key) for key in keys[start:end]]}
+        if end < len(keys):
             page["nextLink"] = str(request.url.update_query({"$skipToken": end}))
         return web.json_response(page)
 
@@ -199,6 +209,9 @@ class AzureFake(StandIn):
             action = f"Microsoft.Network/dnszones/{kind}/write"
             sentence = f"The client does not have authorization to perform action '{action}'."
             return 403, {"error": {"code": "AuthorizationFailed", "message": sentence}}
+        if self.busy > 0:
+            self.busy -= 1
+            return 409, {"code": "Conflict", "message": f"Another operation is pending for {name}."}
         stale = headers.get("If-Match", etag) != etag and not self.faults.lax_fences
         if stale or (etag and headers.get("If-None-Match") == "*"):
             return 412, {

@@ -1,4 +1,4 @@
-"""A strict stand-in for one profile of Azure Traffic Manager, after the models of its SDK."""
+"""A strict stand-in for one profile of Azure Traffic Manager, after the sources in docs/switches.md."""
 
 import json
 from collections.abc import Sequence
@@ -15,7 +15,12 @@ STATUSES = ("Enabled", "Disabled")
 
 
 class TrafficManagerFake(SwitchFake):
-    """A row has the `profile`. The API knows that of the first name."""
+    """A row has the `profile`. The API knows that of the first name.
+
+    `busy`: so many changes are refused with 409, because another one of the profile is under way.
+    """
+
+    busy = 0
 
     @staticmethod
     def written(name: str, places: Sequence[Place]) -> Row:
@@ -29,6 +34,8 @@ class TrafficManagerFake(SwitchFake):
                     "endpointStatus": STATUSES[not one.on],
                     "weight": 50,
                     "priority": rank,
+                    "targetResourceId": None,
+                    "endpointLocation": None,
                 },
             }
             for rank, one in enumerate(places, 1)
@@ -88,15 +95,19 @@ class TrafficManagerFake(SwitchFake):
             (one for one in profile["properties"]["endpoints"] if one["id"].lower() == path), None
         )
         if request.method != "PATCH" or endpoint is None:
-            return _error(404, "NotFound", f"The resource {request.path} was not found.")
+            return web.json_response({"code": "NotFound", "message": f"{path} does not exist."}, status=404)
         if self.faults.denied:
             said = (
                 f"The client does not have authorization to perform action '{TYPE}/externalEndpoints/write'."
             )
             return _error(403, "AuthorizationFailed", said)
+        if self.busy > 0:
+            self.busy -= 1
+            return _error(409, "Conflict", "Conflicting changes were detected.")
         sent = json.loads(body)
-        if sent not in [{"properties": {"endpointStatus": one}} for one in STATUSES]:
-            return _error(400, "BadRequest", "This stand-in takes a change of endpointStatus alone.")
+        named = {"name": endpoint["name"], "type": f"{TYPE}/ExternalEndpoints"}
+        if sent not in [{**named, "properties": {"endpointStatus": one}} for one in STATUSES]:
+            return _error(400, "BadRequest", "This stand-in takes a name, a type and endpointStatus alone.")
         endpoint["properties"] |= sent["properties"]
         return await self._changed(request, web.json_response(endpoint))
 
