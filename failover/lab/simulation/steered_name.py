@@ -119,7 +119,8 @@ def draw_steered_name(seed: int, shape: Shape, policy: Policy) -> SteeredName:
     application = dice.choices(("shop", "ledger"), (3, 1))[0]
     has_parts = shape.parts and application == "shop"
     in_two = application == "shop" and not shape.deploys
-    routing = dice.choices(tuple(Routing), (1, 0, 0) if has_parts else (6, 2, 3 * in_two))[0]
+    of_records = (Routing.WEIGHTED, Routing.LATENCY, Routing.FAILOVER)
+    routing = dice.choices(of_records, (1, 0, 0) if has_parts else (6, 2, 3 * in_two))[0]
     weighted = routing is Routing.WEIGHTED
     scale = dice.choices(tuple(WEIGHTS), (3, 1, 1))[0] if weighted else "whole"
     entries = [_with_ipv6(entry) for entry in policy.fleet.clusters]
