@@ -57,6 +57,8 @@ class Between:
         with suppress(aiohttp.ClientError, ConnectionError):
             async with self.session.get(server + request.path_qs, headers=headers) as answer:
                 if kind != "watch":
+                    if answer.content_type == "text/plain":  # as for a group that the server lacks
+                        return web.Response(text=await answer.text(), status=answer.status)
                     body = await answer.json()
                     if fault == "backwards" and kind == "read":
                         body["metadata"]["resourceVersion"] = "2"
