@@ -4,9 +4,8 @@ from collections.abc import Iterator
 from itertools import cycle
 from typing import Any
 
-from failover.lab.providers.switch_fakes import SWITCH_FAKES
-from failover.lab.providers.switches import Place
 from failover.lab.topology import ZONE, Lab, LabApplication, LabCluster, ttl_s
+from failover.model.records import CAPABILITIES
 
 WEIGHTS = (50, 30, 20)
 """The clusters' weights in turn. At Cloud DNS they are hundredths."""
@@ -22,7 +21,10 @@ def owner_records(lab: Lab, provider: str) -> list[dict[str, Any]]:
     if not lab.steer:
         return []
     names = [f"{application.name}.{ZONE}." for application in lab.applications]
-    if provider in SWITCH_FAKES:
+    if CAPABILITIES[provider].switch:
+        from failover.lab.providers.switch_fakes import SWITCH_FAKES
+        from failover.lab.providers.switches import Place
+
         places = [Place(one.name, one.address) for one in lab.clusters]
         return [SWITCH_FAKES[provider].written(name, places) for name in names]
     if provider == "route53":

@@ -10,7 +10,6 @@ import yaml
 
 from failover.lab.etcd import LabSite
 from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION, CLOUDFLARE_ZONE
-from failover.lab.providers.switch_fakes import SWITCH_FAKES
 from failover.model.records import CAPABILITIES
 from failover.web.tokens import token_digest
 
@@ -300,7 +299,9 @@ def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]
         "credentialsFile": str(credentials_path(folder, provider)),
         "endpoint": f"http://127.0.0.1:{lab.dns_api_ports[number]}",
     }
-    if provider in SWITCH_FAKES:
+    if CAPABILITIES[provider].switch:
+        from failover.lab.providers.switch_fakes import SWITCH_FAKES
+
         fields = SWITCH_FAKES[provider].zone_fields(access.pop("endpoint"))
         return {
             "apex": ZONE,

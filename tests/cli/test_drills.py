@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from failover.cli import exit_codes as exits
+from failover.lab.play import DRILL
 from failover.lab.processes import LAB_ADMIN
 from tests.policy.test_databases import document
 from tests.support.shop import Shop
@@ -15,7 +16,7 @@ from tests.support.shop import Shop
 
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
-    made = Shop(tmp_path_factory.mktemp("drills") / "lab", remote=True)
+    made = Shop(tmp_path_factory.mktemp("drills") / "lab", remote=True, drill=DRILL)
     drills = (document("Drill", how, {"domains": ["region/north"], "how": how}) for how in ("plan", "region"))
     (made.lab.policies / "drills.yaml").write_text("---\n".join(drills))
     try:

@@ -24,12 +24,14 @@ class DueOnce(Oracle):
         "a `once` CronJob is never resumed beside another that we can reach, and is due in one cluster once the fleet has settled",
     )
 
+    sees_reads = True
+
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.silent_at: dict[ClusterName, float] = {}
 
     def see(self, event: trace.Event) -> None:
-        if self.world.folder is None or isinstance(event, trace.TargetRead):
+        if self.world.folder is None:
             return
         self.silent_at |= {name: event.at for name in self.world.clusters if not self._answers(name)}
         if isinstance(event, trace.Applied) and event.kind == "cron-job" and not event.after:
