@@ -1,4 +1,4 @@
-"""What Argo Rollouts does to a Rollout and to its Services, as far as counting, scaling and applying must know it.
+"""Reads Argo Rollouts, and knows the fields of a Rollout and its Services that Argo's controller writes.
 
 Nothing here promotes or aborts.
 """

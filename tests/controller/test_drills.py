@@ -199,3 +199,14 @@ def test_a_target_that_only_clients_find_broken_stops_it() -> None:
         assert (await say(fleet, "drill-run"))["outcome"] == "refused"
 
     play(story, drilled())
+
+
+def test_a_plan_that_waits_for_a_person_is_not_called_complete() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        answer = await say(fleet, "drill-run")
+        assert (answer["outcome"], "a person has to move a writer" in answer["sentence"]) == (
+            "passed",
+            True,
+        ), answer
+
+    play(story, drilled(beside=True, how=How.PLAN))

@@ -56,7 +56,7 @@ def drill_report(
     state: State = None,
     output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
-    """What a drill measured against the promises, and what it does not prove. `-o html` is the file for an auditor."""
+    """Show a drill's outcome, its measured and promised times, and its limits. `-o html` is the file for an auditor."""
     from failover.cli.views.drills import find_report, show_drill, write_drill_page
 
     made = find_report(place_of(state), drill)

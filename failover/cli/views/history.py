@@ -50,7 +50,7 @@ def drill_entries(place: Place) -> "list[JournalEntry]":
 
 
 def _promises(place: Place, run: str) -> "tuple[Promise, ...]":
-    """What clients saw of the loss that a run has answered; nothing if it was not measured."""
+    """The measured recovery after the loss that a run has answered; nothing if it was not measured."""
     from failover.execution.drills.report import incident_of, promises_of
 
     found = incident_of(drill_entries(place), run)

@@ -1,4 +1,4 @@
-"""What the vantages' requests by name say about one run."""
+"""Measures the recovery times of one run, and its database switches, for the vantages' requests by name."""
 
 from collections.abc import Collection, Iterable
 from datetime import datetime

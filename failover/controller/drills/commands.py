@@ -122,7 +122,11 @@ class DrillCommands:
         if began.drill.how is not How.PLAN:
             return None
         faults = "; ".join(filter(None, (*found.faults, await self.validate())))
-        passed = f"the loss of {began.domain} has a complete plan, and every cluster, zone and database passes the live check"
+        waits = any(
+            one.code in FOR_A_PERSON for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
+        )
+        plan = "a plan in which a person has to move a writer" if waits else "a complete plan"
+        passed = f"the loss of {began.domain} has {plan}, and every cluster, zone and database passes the live check"
         outcome = DrillOutcome.FAILED if faults else DrillOutcome.PASSED
         return DrillEnded(id=began.id, outcome=outcome, sentence=one_line(faults or passed, SENTENCE_MAX))
 
@@ -183,7 +187,7 @@ class DrillCommands:
 
 
 FOR_A_PERSON = ("no-writer", "single-writer", "manual")
-"""What a loss leaves to a person is no fault of its plan."""
+"""Codes of writers that only a person moves after a loss. They do not fail a drill of the way `plan`."""
 
 
 def drain_of(began: DrillBegan) -> api.Data:

@@ -94,7 +94,7 @@ class Context:
     notices: Notices = field(default_factory=Notices)
     name_samples: NameSamples = field(default_factory=NameSamples)
     drill_doing: str = ""
-    """What the drill under way does or waits for."""
+    """The sentence that `status` shows for the present step of the drill under way."""
     changes: ChangeRate = field(default_factory=ChangeRate)
     survives: tuple[datetime, Survivability] | None = None
     """The latest survivability report of the calendar, with its time."""

@@ -50,7 +50,7 @@ class Board:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Remembered:
-    """What failover has switched on one board.
+    """The resting states of the members that failover has switched on one board.
 
     `rests_on`: by member, whether its owner had it on. `pending`: the members of a change that was begun and not seen to end.
     """

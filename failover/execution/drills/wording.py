@@ -44,7 +44,7 @@ def total(one: Promise | None) -> str:
 
 
 def parts(one: Promise) -> str:
-    """What a total is made of, or why it is unknown."""
+    """The measured and the predicted part of a total, or the reason why it is unknown."""
     if one.measured_s is None or not one.predicted_s:
         return one.note
     return f"{duration(one.measured_s)} measured + {duration(one.predicted_s)} of predicted detection"
