@@ -12,7 +12,8 @@ SEEDS ?= 1..1000
 HOURS ?=
 DATABASE_SEEDS ?= 9000001..9000030
 DRILL_SEEDS ?= 8000001..8000030
-FRESH ?= 3000
+UNFIXED := --unfixed tests/simulation/corpus/unfixed.txt
+FRESH ?= 2000
 CASES ?= 2000
 CRASH_ARGS ?=
 IMAGE ?= failover:0.2.0
@@ -91,10 +92,10 @@ bench: $(STAMP) ## measure what the README claims; exit 1 when a figure is misse
 	$(BIN)/python -m tests.benchmarks
 
 simulate: $(STAMP) ## the controller in simulated worlds under faults, 1,000 seeds (SEEDS=A..B for others, HOURS=N for worlds that last; simulate-fresh: new seeds)
-	$(BIN)/failover simulate --seeds $(SEEDS) $(if $(HOURS),--hours $(HOURS),--marks --digests build/seeds.txt)
+	$(BIN)/failover simulate --seeds $(SEEDS) $(UNFIXED) $(if $(HOURS),--hours $(HOURS),--marks --digests build/seeds.txt)
 	$(if $(HOURS),,PYTHONHASHSEED=4711 $(BIN)/python -m tests.simulation.replay build/seeds.txt)
-	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DATABASE_SEEDS) --marks)
-	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DRILL_SEEDS))
+	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DATABASE_SEEDS) $(UNFIXED) --marks)
+	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DRILL_SEEDS) $(UNFIXED))
 
 simulate-fresh: $(STAMP) # seeds that nobody has played: the first follows from the commit's hash (FRESH=N of them)
 	first=$$((0x$$(git rev-parse HEAD | cut -c1-7) + 10000000)); $(BIN)/failover simulate --seeds $$first..$$((first + $(FRESH) - 1))

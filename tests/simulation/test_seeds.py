@@ -130,6 +130,6 @@ def test_a_failing_seed_shrinks_to_what_makes_it_fail() -> None:
     with mutant.alive():
         found = play(1, schedule).violations
         assert found
-        fewest = shrink(1, schedule, found[0].invariant)
+        fewest = shrink(1, schedule, found[0])
         assert len(fewest) < len(schedule)
         assert play(1, fewest).violations

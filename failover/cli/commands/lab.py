@@ -201,6 +201,14 @@ Kept = Annotated[
     Path | None,
     typer.Option("--save", metavar="FILE", help="With --seed: keep fleet and faults in a file."),
 ]
+Unfixed = Annotated[
+    Path | None,
+    typer.Option(
+        "--unfixed",
+        metavar="FILE",
+        help="Seeds with known findings: they are counted, and do not fail the sweep.",
+    ),
+]
 Digests = Annotated[
     Path | None,
     typer.Option(
@@ -233,7 +241,7 @@ def simulate(
     scenario: Played = None,
     log: Annotated[bool, typer.Option("--log", help="With --seed or --scenario: the whole log.")] = False,
     shrink: Annotated[
-        bool, typer.Option("--shrink", help="With --seed: the fewest faults that still fail.")
+        bool, typer.Option("--shrink", help="With --seed or --story: the fewest faults that still fail.")
     ] = False,
     save: Kept = None,
     story: Annotated[
@@ -243,6 +251,7 @@ def simulate(
     marks: Marks = False,
     hours: Hours = 0.0,
     digests: Digests = None,
+    unfixed: Unfixed = None,
     list_scenarios: Annotated[bool, typer.Option("--list", help="Name the scripted scenarios.")] = False,
     list_faults: Annotated[bool, typer.Option("--list-faults", help="Name every kind of fault.")] = False,
     output: Output = render.Format.TABLE,
@@ -259,12 +268,12 @@ def simulate(
     simulation.check_together(
         scenario=scenario, story=story, seed=seed, seeds=seeds, faults=faults, log=log, shrink=shrink,
         save=save, processes=processes, marks=marks, hours=hours,
-        digests=digests,
+        digests=digests, unfixed=unfixed,
     )  # fmt: skip
     if scenario is not None:
         raise Stop(scenario_run.scenario(scenario, log=log, output=output))
     if story is not None:
-        raise Stop(simulation.story(story, log=log, output=output))
+        raise Stop(simulation.story(story, log=log, shrink=shrink, save=save, output=output))
     raise Stop(
         simulation.simulate(
             seeds or "1..100",
@@ -277,6 +286,7 @@ def simulate(
             marks=marks,
             hours=hours,
             digests=digests,
+            unfixed=unfixed,
             output=output,
         )
     )

@@ -1,6 +1,7 @@
 """`failover simulate`: plays seeds in simulated fleets, and shows what failed and what was covered."""
 
 from collections.abc import Iterable
+from heapq import merge
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -9,17 +10,20 @@ from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
 
 if TYPE_CHECKING:
+    from failover.lab.simulation.findings import Violation
     from failover.lab.simulation.player import Result
     from failover.lab.simulation.saved_seed import Story
+    from failover.lab.simulation.sweep import Sweep
+    from failover.lab.simulation.unfixed import Unfixed
 
 SEEDS_MAX = 1_000_000
 NAMED = 12
 """The most uncovered items that are named: a small sweep leaves many uncovered."""
 OPTIONS_TOGETHER = {
     "scenario": {"log"},
-    "story": {"log"},
+    "story": {"log", "shrink", "save"},
     "seed": {"faults", "log", "shrink", "save", "hours"},
-    "seeds": {"faults", "processes", "marks", "hours", "digests"},
+    "seeds": {"faults", "processes", "marks", "hours", "digests", "unfixed"},
 }
 """By the option that says what is played: which others mean something with it. Without any of them it is `--seeds`."""
 
@@ -45,14 +49,15 @@ def simulate(
     marks: bool,
     hours: float,
     digests: Path | None,
+    unfixed: Path | None,
     output: render.Format,
 ) -> int:
     """Play seeds, each for so many `hours` (0: some minutes).
 
-    Returns 1 where an oracle found a violation, or, if `marks` are asked for, something was met too seldom.
+    Returns 1 for a finding that the list `unfixed` does not name, or, if `marks` are asked for, something was met too seldom.
     """
     from failover.lab.simulation.faults import FAULTS
-    from failover.lab.simulation.sweep import Sweep, sweep
+    from failover.lab.simulation.sweep import sweep
 
     for name in faults:
         if name not in FAULTS:
@@ -61,14 +66,12 @@ def simulate(
         raise Stop(exit_codes.USAGE, "--shrink and --save are for short stories; leave --hours away")
     if seed is not None:
         return _one(seed, faults, log=log, shrink=shrink, save=save, hours=hours, output=output)
-    wanted = _range(seeds)
+    wanted, known, told = _range(seeds), _read_unfixed(unfixed), 0
 
-    told = 0
-
-    def progress(so_far: Sweep, total: int) -> None:
+    def progress(so_far: "Sweep", total: int) -> None:
         nonlocal told
         for one in so_far.failed[told:]:
-            render.print_message(f"FAILED seed {one.seed}: {one.violations[0]}")
+            render.print_message(f"FAILED seed {one.seed}: {_with_class(one.violations[0])}")
         told = len(so_far.failed)
         if so_far.seeds % max(1, total // 20) == 0 or so_far.seeds == total:
             render.print_message(f"{so_far.seeds} of {total} seeds, {told} failed")
@@ -78,7 +81,15 @@ def simulate(
     )
     if digests is not None:
         _write_digests(digests, found.digests)
-    summary: dict[str, Any] = {
+    summary = _summary(found, known, faults, hours)
+    if not render.data(summary, output):
+        _show_sweep(summary)
+    failed = any(not one["unfixed"] for one in summary["failed"])
+    return exit_codes.ERROR if failed or (marks and found.below_the_mark()) else exit_codes.DONE
+
+
+def _summary(found: "Sweep", known: "Unfixed", faults: list[str], hours: float) -> dict[str, Any]:
+    return {
         "seeds": found.seeds,
         "logs": found.digest,
         "simulated_s": round(found.simulated_s),
@@ -87,11 +98,15 @@ def simulate(
         "failed": [
             {
                 "seed": one.seed,
+                "class": one.violations[0].harm.value,
                 "violations": [str(item) for item in one.violations],
+                "findings": [_finding(item) for item in one.violations],
+                "unfixed": not known.new(one.seed, one.violations),
                 "replay": _replay(one.seed, faults, hours),
             }
             for one in found.failed
         ],
+        "classes": {harm.value: seeds for harm, seeds in found.by_class().items()},
         "coverage": {
             name: dict(sorted(getattr(found, name).items()))
             for name in ("fleets", "faults", "verdicts", "refusals", "runs", "steps", "checks")
@@ -99,9 +114,31 @@ def simulate(
         "never_met": found.never_met(),
         "below_the_mark": found.below_the_mark(),
     }
-    if not render.data(summary, output):
-        _show_sweep(summary)
-    return exit_codes.ERROR if found.failed or (marks and found.below_the_mark()) else exit_codes.DONE
+
+
+def _finding(one: "Violation") -> dict[str, Any]:
+    return {
+        "class": one.harm.value,
+        "invariant": one.invariant,
+        "check": one.check or one.invariant,
+        "at": round(one.at, 2),
+        "sentence": one.sentence,
+    }
+
+
+def _with_class(one: "Violation") -> str:
+    return f"{one} [{one.harm.words}]"
+
+
+def _read_unfixed(path: Path | None) -> "Unfixed":
+    from failover.lab.simulation.unfixed import Unfixed, UnfixedError, read_unfixed
+
+    try:
+        return read_unfixed(path) if path is not None else Unfixed()
+    except OSError as error:
+        raise Stop(exit_codes.USAGE, f"--unfixed {path}: {error.strerror or error}") from None
+    except UnfixedError as error:
+        raise Stop(exit_codes.USAGE, f"--unfixed {path}: {error}") from None
 
 
 def list_faults(output: render.Format) -> None:
@@ -158,24 +195,32 @@ def _one(
     output: render.Format,
 ) -> int:
     from failover.lab.simulation.player import play, schedule_of
+
+    result = play(seed, schedule_of(seed, only=faults), least_s=_least_s(hours), only=faults, tell=True)
+    return _show_one(_shrink_and_save(result, shrink=shrink, save=save), log=log, output=output)
+
+
+def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about: str = "") -> "Result":
+    """Returns the result of the fewest faults that keep the worst finding, if `shrink` asks for that."""
+    from failover.lab.simulation.fleet import SHAPES
+    from failover.lab.simulation.player import play
     from failover.lab.simulation.saved_seed import story_of
     from failover.lab.simulation.sweep import shrink as fewest
 
-    schedule = schedule_of(seed, only=faults)
-    result = play(seed, schedule, least_s=_least_s(hours), only=faults, tell=True)
     if shrink and not result.violations:
-        render.print_message(f"seed {seed} holds: there is nothing to shrink")
+        render.print_message(f"seed {result.seed} holds: there is nothing to shrink")
     elif shrink:
-        schedule = fewest(seed, schedule, result.violations[0].invariant)
-        result = play(seed, schedule, tell=True)
+        shape = SHAPES[result.shape]
+        schedule = fewest(result.seed, result.schedule, result.violations[0], shape)
+        result = play(result.seed, schedule, shape=shape, tell=True)
     if save is not None:
-        about = str(result.violations[0]) if result.violations else ""
-        _save(save, story_of(result, schedule, about))
-    return _show_one(result, log=log, output=output)
+        about = about or (str(result.violations[0]) if result.violations else "")
+        _save(save, story_of(result, result.schedule, about))
+    return result
 
 
-def story(path: Path, *, log: bool, output: render.Format) -> int:
-    """Play what a file holds. Returns 1 where an oracle found a violation."""
+def story(path: Path, *, log: bool, shrink: bool, save: Path | None, output: render.Format) -> int:
+    """Play a saved seed. Returns 1 if the judge or an oracle found something."""
     from failover.lab.simulation.saved_seed import StoryError, read_story
 
     try:
@@ -184,7 +229,8 @@ def story(path: Path, *, log: bool, output: render.Format) -> int:
         raise Stop(exit_codes.USAGE, f"--story {path}: {error.strerror or error}") from None
     except StoryError as error:
         raise Stop(exit_codes.USAGE, f"--story {path}: {error}") from None
-    return _show_one(found.play(tell=True), log=log, output=output)
+    result = _shrink_and_save(found.play(tell=True), shrink=shrink, save=save, about=found.about)
+    return _show_one(result, log=log, output=output)
 
 
 def _save(path: Path, story: "Story") -> None:
@@ -221,10 +267,12 @@ def _show_one(result: "Result", *, log: bool, output: render.Format) -> int:
             for item in result.schedule
         ],
         "violations": [str(item) for item in result.violations],
+        "findings": [_finding(item) for item in result.violations],
         "log": result.lines if log else [],
+        "timeline": result.timeline if log else [],
     }
     if not render.data(found, output):
-        for line in found["log"]:  # type: ignore[attr-defined]
+        for line in merge(result.lines, result.timeline, key=lambda line: line[:10]) if log else ():
             render.line(line)
         rows = [
             [f"{item.at:.1f} s", item.fault, "to the end" if item.lasts else f"{item.seconds:.1f} s"]
@@ -235,8 +283,8 @@ def _show_one(result: "Result", *, log: bool, output: render.Format) -> int:
             f"seed {result.seed}, fleet {result.shape}: {found['simulated_s']} simulated s, log {result.digest[:12]}, "
             f"{len(result.violations) or 'no'} violation{'s' if len(result.violations) > 1 else ''}"
         )
-        for sentence in found["violations"]:  # type: ignore[attr-defined]
-            render.line(f"VIOLATION {sentence}")
+        for one in result.violations:
+            render.line(f"VIOLATION {_with_class(one)}")
     return exit_codes.ERROR if result.violations else exit_codes.DONE
 
 
@@ -252,8 +300,13 @@ def _show_sweep(summary: dict[str, Any]) -> None:
     if summary["below_the_mark"]:
         render.line(f"met too seldom: {', '.join(summary['below_the_mark'])}")
     for one in summary["failed"]:
-        render.line(f"FAILED seed {one['seed']}: {one['violations'][0]}")
+        listed = ", listed as unfixed" if one["unfixed"] else ""
+        render.line(
+            f"FAILED seed {one['seed']}: {one['violations'][0]} [{one['class'].replace('-', ' ')}{listed}]"
+        )
         render.line(f"  {one['replay']}")
+    counts = (f"{name.replace('-', ' ')} {len(seeds)}" for name, seeds in summary["classes"].items())
+    render.line(f"seeds by their worst finding: {', '.join(counts)}")
     render.line(
         f"{summary['seeds']} seeds, {summary['simulated_s']} simulated s in {summary['seconds']} s "
         f"({summary['times_real_time']} x real time), logs {summary['logs'][:12]}: {len(summary['failed'])} failed"

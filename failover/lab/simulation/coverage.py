@@ -113,7 +113,6 @@ COMPARED = {
     "I44 RestingTotal": 2.0,
     "I44 RestingDivision": 2.0,
     "I44 AutoscalersAreAsBefore": 0.025,
-    "I44 ClientsAreServed": 1.9,
 }
 """Comparisons for each seed that these oracles must really make, in sweeps of `COMPARING_SEEDS` or more. Each excuses some workloads."""
 

@@ -105,7 +105,7 @@ class Shape:
 
     def with_notifiers(self) -> "Shape":
         """The same fleet with people who are told."""
-        return replace(self, name=f"{self.name}-notified", notifies=True)
+        return self if self.notifies else replace(self, name=f"{self.name}-notified", notifies=True)
 
     def with_steered_name(self) -> "Shape":
         """The same fleet with a name that is steered."""
@@ -156,6 +156,8 @@ PARTS_REMAINDER = 7
 """Of `DEPLOYS_EVERY`: these seeds have an application of several parts."""
 NOTIFIES_REMAINDER = 5
 """Of `DEPLOYS_EVERY`: these seeds have notifiers."""
+MORE_NOTIFIERS_SHARE = 0.65
+"""Of the other seeds: those that have notifiers too. The rest stand for people who page by Prometheus alone."""
 STEERED_SHARE = 0.25
 """Of the seeds: those that have a steered name."""
 SCHEDULED_SHARE = 0.23
@@ -164,15 +166,14 @@ SHAPES = {
     shape.name: shape
     for size in (WHOLE, FEW_VANTAGES, SMALL, INSTALLED)
     for share in (1.0, SMALL_SHARE)
-    for plain in (
+    for quiet in (
         size.with_limits(share=share, short=False),
         size.with_limits(share=share, short=True),
         size.with_limits(share=share, short=False).with_manifests(),
         size.with_limits(share=share, short=False).with_parts(),
         size.with_limits(share=share, short=True).with_parts(),
-        size.with_limits(share=share, short=False).with_notifiers(),
-        size.with_limits(share=share, short=True).with_notifiers(),
     )
+    for plain in (quiet, quiet.with_notifiers())
     for named in (plain, plain.with_steered_name())
     for timed in (named, named.with_timetable())
     for shape in map(timed.with_trait, ("", *TRAITS))
@@ -182,7 +183,7 @@ DATABASE_SEEDS = range(9_000_001, 10_000_000)
 WITH_DATABASE = tuple(
     replace(one, name=f"{one.name}-database", database=True) for one in (SMALL, INSTALLED, FEW_VANTAGES)
 )
-SHAPES |= {one.name: one for one in WITH_DATABASE}
+SHAPES |= {one.name: one for quiet in WITH_DATABASE for one in (quiet, quiet.with_notifiers())}
 DRILL_SEEDS = range(8_000_001, 9_000_000)
 """These seeds play drills under the faults of ordinary seeds. A tenth of them has a database, and its faults."""
 SHAPES |= {one.name: one for one in map(Shape.with_drills, list(SHAPES.values()))}
@@ -238,13 +239,19 @@ def shape_of(seed: int) -> Shape:
 
 def _undrilled_shape(seed: int) -> Shape:
     if seed in DATABASE_SEEDS or (seed in DRILL_SEEDS and seed % 10 == 0):
-        return Random(f"fleet/{seed}").choices(WITH_DATABASE, (3, 2, 1))[0]  # noqa: S311 - reproducible, not secret
+        return _mostly_notified(seed, Random(f"fleet/{seed}").choices(WITH_DATABASE, (3, 2, 1))[0])  # noqa: S311 - reproducible, not secret
     steered = Random(f"owners/{seed}").random() < STEERED_SHARE  # noqa: S311 - reproducible, not secret
     scheduled = Random(f"timetable/{seed}").random() < SCHEDULED_SHARE  # noqa: S311 - reproducible, not secret
-    shape = _plain_shape(seed).with_steered_name() if steered else _plain_shape(seed)
+    shape = _mostly_notified(seed, _plain_shape(seed))
+    shape = shape.with_steered_name() if steered else shape
     drawn = int(Random(f"trait/{seed}").random() / TRAIT_SHARE)  # noqa: S311 - reproducible, not secret
     trait = TRAITS[drawn] if drawn < len(TRAITS) and seed > PLAIN_SEEDS else ""
     return (shape.with_timetable() if scheduled else shape).with_trait(trait)
+
+
+def _mostly_notified(seed: int, shape: Shape) -> Shape:
+    drawn = Random(f"notifiers/{seed}").random() < MORE_NOTIFIERS_SHARE  # noqa: S311 - reproducible, not secret
+    return shape.with_notifiers() if drawn and seed > PLAIN_SEEDS else shape
 
 
 def _plain_shape(seed: int) -> Shape:

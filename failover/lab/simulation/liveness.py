@@ -15,9 +15,9 @@ from failover.model.policy import WorkloadRef
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
 
+from .findings import Violation
 from .fleet import MAIN_WORKLOADS, REPLICAS, ZONE
 from .lost_requests import CARRIES, answered_shares
-from .oracles.base import Violation
 from .world import SimulatedWorld
 
 APPLICATION_OF = {"shop.example.test.": "shop", "ledger.example.test.": "ledger"}

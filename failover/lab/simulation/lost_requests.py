@@ -7,6 +7,7 @@ address's cluster does not serve the application, or has too few ready replicas 
 from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Generic, TypeVar
 
 from failover.model.ids import ClusterName
 
@@ -22,6 +23,7 @@ Shares = Mapping[ClusterName | None, float]
 """By cluster, the share of an application's clients that go there. None: they get no address, or a foreign one."""
 
 UNRESOLVED: Shares = {None: 1.0}
+Target = TypeVar("Target")
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,19 +38,19 @@ class Second:
     least: Mapping[str, float]
 
 
-class Resolvers:
+class Resolvers(Generic[Target]):
     """What clients' resolvers hold for one application: each answer for its TTL, fetched at any moment of it."""
 
     def __init__(self, ttl_s: int = TTL_S) -> None:
         self._ttl_s = ttl_s
-        self._answers: deque[Shares] = deque(maxlen=ttl_s)
+        self._answers: deque[Mapping[Target, float]] = deque(maxlen=ttl_s)
 
-    def ask(self, answer: Shares) -> Shares:
+    def ask(self, answer: Mapping[Target, float]) -> Mapping[Target, float]:
         """Add the answer that name servers give now. Returns where clients go."""
         self._answers.extend([answer] * (1 if self._answers else self._ttl_s))
         if all(held is answer or held == answer for held in self._answers):
             return answer
-        found: dict[ClusterName | None, float] = {}
+        found: dict[Target, float] = {}
         for held in self._answers:
             for cluster, share in held.items():
                 found[cluster] = found.get(cluster, 0.0) + share / len(self._answers)
@@ -101,7 +103,7 @@ class LostRequests:
     def __init__(self, world: TrueState, application: str) -> None:
         self._world, self._application = world, application
         self._workload = MAIN_WORKLOADS[application]
-        self._resolvers = Resolvers(world.ttl_s(application))
+        self._resolvers = Resolvers[ClusterName | None](world.ttl_s(application))
         self._demand = sum(cluster.workloads[self._workload].wanted for cluster in world.clusters.values())
 
     def measure(self) -> float:

@@ -1,4 +1,4 @@
-"""Plays one seed: starts a fleet, breaks it at random, lets operators fail back, and returns what the oracles found."""
+"""Plays one seed: starts a fleet, breaks it at random, lets operators fail back, and returns what the judge and the oracles found."""
 
 import asyncio
 import gc
@@ -23,7 +23,10 @@ from .exit_codes import CommandFollower
 from .fault_layers import Undo
 from .faults import FAULTS, Fault
 from .faults.registry import NoEffect, drawn_faults, faults_of
-from .fleet import DEPLOYS_EVERY, Shape, shape_of
+from .findings import worst_first
+from .fleet import DEPLOYS_EVERY, PLAIN_SEEDS, Shape, shape_of
+from .judge.rules import judge, timeline
+from .judge.witness import Witness
 from .liveness import check_liveness
 from .oracles import DATABASE_ORACLES, ORACLES, Violation
 from .oracles.base import Oracle, OracleDispatcher, Runs
@@ -63,6 +66,8 @@ MEMBER_FAULTS_MAX = 4
 PUSHES_AND_RESTART = ("policy-edited", "policy-edited", "controller-killed")
 ROTATION_COUNT = 5
 LASTING_LOSS_SHARE = 0.35
+ANY_LASTS_SHARE = 0.3
+"""Of the seeds: one more of their faults lasts, whatever its kind. That changes nothing for a crash, which is over at once."""
 ACKS_SHARE = 0.7
 
 
@@ -85,7 +90,10 @@ class ScheduledFault:
 
 @dataclass(slots=True)
 class Result:
-    """The result of one seed: violations, the log's digest, and counts of everything that was exercised."""
+    """The result of one seed: violations, worst first, the log's digest, and counts of everything that was exercised.
+
+    `timeline`: what clients met and people saw, as lines to merge into the log.
+    """
 
     seed: int
     shape: str = ""
@@ -93,6 +101,7 @@ class Result:
     violations: list[Violation] = field(default_factory=list)
     digest: str = ""
     lines: list[str] = field(default_factory=list)
+    timeline: list[str] = field(default_factory=list)
     schedule: tuple[ScheduledFault, ...] = ()
     faults: Counter[str] = field(default_factory=Counter)
     verdicts: Counter[str] = field(default_factory=Counter)
@@ -118,7 +127,7 @@ def schedule_of(
             )
             for number, (name, at, seconds, lasts) in enumerate(database_faults(dice, seed + phase, only))
         )
-        return tuple(sorted(drawn, key=lambda item: item.at))
+        return _in_order(list(drawn), seed, phase, one_may_last=not only)
     names = drawn_faults()
     rotation = [] if only else [names[(seed + phase) % len(names)]] * ROTATION_COUNT
     kinds = sorted(only) if only else dice.sample(names, dice.randint(1, KINDS_MAX))
@@ -140,7 +149,20 @@ def schedule_of(
         )
     if not only:
         found += _faults_of_areas(seed, phase, fault_phase_s)
-    return tuple(sorted((replace(item, dice=f"{seed}/{phase}") for item in found), key=lambda item: item.at))
+    found = [replace(item, dice=f"{seed}/{phase}") for item in found]
+    return _in_order(found, seed, phase, one_may_last=not only)
+
+
+def _in_order(
+    drawn: list[ScheduledFault], seed: int, phase: int, *, one_may_last: bool
+) -> tuple[ScheduledFault, ...]:
+    """Sort the faults by their start. In some seeds, let one of any kind last to the end."""
+    dice = random.Random(f"lasting/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
+    ending = [item for item in drawn if not item.lasts]
+    if one_may_last and ending and seed > PLAIN_SEEDS and dice.random() < ANY_LASTS_SHARE:
+        chosen = dice.choice(ending)
+        drawn = [replace(item, lasts=True) if item is chosen else item for item in drawn]
+    return tuple(sorted(drawn, key=lambda item: item.at))
 
 
 def _faults_of_areas(seed: int, phase: int, fault_phase_s: float) -> Iterator[ScheduledFault]:
@@ -218,7 +240,7 @@ def play(
             gc.enable()
     result.digest = hashlib.sha256("\n".join(result.lines).encode()).hexdigest()
     if not tell:
-        result.lines = []
+        result.lines, result.timeline = [], []
     return result
 
 
@@ -236,8 +258,10 @@ async def _play_world(
     counts = CoverageCounts(result)
     world.observation_watchers = [runs.observations.add]
     world.watchers = [runs.see, counts.see, OracleDispatcher(oracles).see, CommandFollower(world).see]
+    witness = Witness(world, runs)
+    world.watchers.append(witness.see)
     lasting: list[tuple[ScheduledFault, Undo]] = []
-    phases = _play_phases(world, result, fault_phase_s, least_s, only, lasting)
+    phases = _play_phases(world, witness, result, fault_phase_s, least_s, only, lasting)
     found: list[Violation] = []
     if await _play_to_the_end(phases, oracles, until):
         found = check_liveness(world)
@@ -254,10 +278,12 @@ async def _play_world(
         await end_of_open_runs(world)  # a time window may have opened one meanwhile
         for oracle in oracles:
             oracle.settled(typed)
+        await witness.wait_for_the_end()
     for oracle in oracles:
         result.violations += oracle.found
         result.checks[oracle.label()] += oracle.checked
-    result.violations += found
+    result.violations = worst_first([*result.violations, *found, *judge(witness.record)])
+    result.timeline = list(timeline(witness.record))
     counts.finish(world)
     result.simulated_s = world.mono
     await world.stop()
@@ -286,6 +312,7 @@ async def _play_to_the_end(
 
 async def _play_phases(
     world: SimulatedWorld,
+    witness: Witness,
     result: Result,
     fault_phase_s: float,
     least_s: float,
@@ -305,6 +332,7 @@ async def _play_phases(
     await wait_until_healthy(world)
     if world.folder is not None:
         await deploy_first_version(world)
+    witness.begin()
     if world.policy.drills:
         dice = random.Random(f"drills/{result.seed}")  # noqa: S311 - reproducible, not secret
         world.background_tasks.append(asyncio.ensure_future(keep_drilling(world, dice, fault_phase_s)))
@@ -335,7 +363,7 @@ async def _play_phase(
         async with asyncio.timeout(fault_phase_s + PHASE_MAX_S):
             lasting = await _play_faults(world, result, schedule, since=since, fault_phase_s=fault_phase_s)
             acks = random.Random(f"ack/{result.seed}/{since}").random() < ACKS_SHARE  # noqa: S311 - reproducible, not secret
-            await _end_operator_restrictions(world, acks=acks)
+            await _end_operator_restrictions(world, {one.fault for one, _ in lasting}, acks=acks)
             await end_of_drill(world)
             await maybe_rebalance(world, random.Random(f"balance/{result.seed}/{since}"))  # noqa: S311 - reproducible, not secret
             asks = world.database is None  # else once: a failback waits for the commands of `status`
@@ -420,12 +448,13 @@ def _end_fault(world: SimulatedWorld, planned: ScheduledFault, undo: Undo) -> No
     undo()
 
 
-async def _end_operator_restrictions(world: SimulatedWorld, *, acks: bool) -> None:
-    """Start a controller if none runs, and resume automation. `acks`: release hold-downs too, which not every operator
-    does.
+async def _end_operator_restrictions(world: SimulatedWorld, lasting: Collection[str], *, acks: bool) -> None:
+    """Start a controller if none runs, and resume automation, unless that would end a `lasting` fault. `acks`: release
+    hold-downs too, which not every operator does.
     """
-    world.revive()
-    for _ in range(30):
+    if "controller-killed-and-away" not in lasting:
+        world.revive()
+    for _ in range(0 if "pause" in lasting else 30):
         answer = await world.command("resume")
         if "error" not in answer:
             break

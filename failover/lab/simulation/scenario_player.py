@@ -21,6 +21,8 @@ from .expectations import ChangeRecorder, unmet_expectations
 from .fault_layers import Undo
 from .fleet import FIVE_REGIONS, INSTALLED, MAIN_WORKLOADS, WHOLE
 from .ideal_operator import IdealOperator
+from .judge.rules import OF_PAGES_AND_STATUS, judge
+from .judge.witness import Witness
 from .liveness import check_liveness
 from .lost_requests import LostRequests, Second
 from .oracles import ORACLES, Violation
@@ -121,9 +123,11 @@ async def _play(script: Script, found: Staged, on_check: CheckHook | None) -> No
     oracles = [kind(world, runs) for kind in ORACLES]
     world.observation_watchers = [runs.observations.add]
     world.watchers = [runs.see, recorder.see, OracleDispatcher(oracles).see, CommandFollower(world).see]
+    witness = Witness(world, runs)
     world.boot()
     world.start_vantages()
     await wait_until_healthy(world)
+    witness.begin()
     timeline = Timeline(world, recorder, found, on_check)
     try:
         await timeline.play(script)
@@ -135,6 +139,7 @@ async def _play(script: Script, found: Staged, on_check: CheckHook | None) -> No
         # Oracles finish before the controllers stop: they judge open runs by the active controller's state.
         for oracle in oracles:
             oracle.finish()
+        found.violations += judge(witness.record, OF_PAGES_AND_STATUS)
     finally:
         found.simulated_s, found.lines = world.mono, world.lines
         await world.stop()

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from . import coverage
 from .faults.databases import LOSS, TROUBLE
 from .faults.registry import drawn_faults, faults_of
-from .fleet import WITH_DATABASE
+from .findings import Harm, Violation
+from .fleet import SHAPES, Shape
 from .oracles import DATABASE_ORACLES, ORACLES
 from .player import LEAST_S, Result, ScheduledFault, play, schedule_of
 
@@ -54,7 +55,11 @@ class Sweep:
     @property
     def of_databases(self) -> bool:
         """Whether its seeds have a database. Those have faults, oracles and marks of their own."""
-        return any(self.fleets[one.name] for one in WITH_DATABASE)
+        return any(SHAPES[name].database for name in self.fleets)
+
+    def by_class(self) -> dict[Harm, list[int]]:
+        """The failed seeds. Each counts once, in the class of its worst finding."""
+        return {harm: [one.seed for one in self.failed if one.violations[0].harm is harm] for harm in Harm}
 
     def never_met(self) -> list[str]:
         """Faults and oracles that no seed exercised."""
@@ -111,9 +116,11 @@ def _one(task: tuple[int, tuple[str, ...], float]) -> Result:
     return play(seed, schedule_of(seed, only=only), least_s=least_s, only=only)
 
 
-def shrink(seed: int, schedule: Sequence[ScheduledFault], invariant: str) -> tuple[ScheduledFault, ...]:
-    """Find a smallest part of the schedule that still breaks the invariant: drop halves first, then smaller parts, then
-    single faults.
+def shrink(
+    seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None = None
+) -> tuple[ScheduledFault, ...]:
+    """Find a smallest part of the schedule in which the same check finds something of the same class: drop halves first, then
+    smaller parts, then single faults.
     """
     kept = list(schedule)
     size = max(1, len(kept) // 2)
@@ -121,7 +128,7 @@ def shrink(seed: int, schedule: Sequence[ScheduledFault], invariant: str) -> tup
         index = 0
         while index < len(kept):
             fewer = [*kept[:index], *kept[index + size :]]
-            if _breaks(seed, fewer, invariant):
+            if _breaks(seed, fewer, finding, shape):
                 kept = fewer
             else:
                 index += size
@@ -129,6 +136,7 @@ def shrink(seed: int, schedule: Sequence[ScheduledFault], invariant: str) -> tup
     return tuple(kept)
 
 
-def _breaks(seed: int, schedule: Sequence[ScheduledFault], invariant: str) -> bool:
-    played = play(seed, schedule, until=[invariant])
-    return any(found.invariant == invariant for found in played.violations)
+def _breaks(seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None) -> bool:
+    wanted = (finding.invariant, finding.check, finding.harm)
+    played = play(seed, schedule, shape=shape, until=[] if finding.rated else [finding.invariant])
+    return any((one.invariant, one.check, one.harm) == wanted for one in played.violations)

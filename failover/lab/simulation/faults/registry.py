@@ -18,8 +18,8 @@ class NoEffect(Exception):
 class Fault:
     """One fault.
 
-    `longest_s`: its longest duration in seconds. `lasting`: it may continue when all other faults end, as for a region
-    that stays lost. `drawn`: seeds draw it by chance. Others are played only where they are named, because one more drawn fault
+    `longest_s`: its longest duration in seconds. `lasting`: it often continues when all other faults end, as for a region
+    that stays lost; any other does so now and then. `drawn`: seeds draw it by chance. Others are played only where they are named, because one more drawn fault
     changes every seed.
     """
 

@@ -4,7 +4,9 @@ To add one, subclass `Oracle`, name its invariant, and put it into the tuple at 
 it catches (`tests/simulation/mutants`): without one, nothing shows that the oracle works.
 """
 
-from .base import Oracle, Violation
+from failover.lab.simulation.findings import Violation
+
+from .base import Oracle
 from .cron_jobs import DueOnce
 from .databases import DATABASES
 from .dns import DNS

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from failover.execution.guards.admission import is_automatic
 from failover.lab.simulation import trace
+from failover.lab.simulation.findings import Violation
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.changes import DatabaseChange, EffectResult, RecordsChange
 from failover.model.ids import ClusterName
@@ -45,18 +46,6 @@ def correlated_limit(world: SimulatedWorld) -> int:
     """
     regions = len(world.policy.fleet.regions())
     return 1 if regions <= FEW_REGIONS else regions * SHARE // 100
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Violation:
-    """An invariant that did not hold."""
-
-    invariant: str
-    at: float
-    sentence: str
-
-    def __str__(self) -> str:
-        return f"{self.invariant} at {self.at:.2f} s: {self.sentence}"
 
 
 class Oracle:
@@ -104,7 +93,7 @@ class Oracle:
         return 2 * timing.interval_s + timing.timeout_s
 
     def violated(self, at: float, sentence: str) -> None:
-        self.found.append(Violation(invariant=self.invariant, at=at, sentence=sentence))
+        self.found.append(Violation(invariant=self.invariant, check=self.label(), at=at, sentence=sentence))
 
     def must(self, holds: bool, at: float, sentence: str) -> None:
         """Count a check, and record a violation if it failed."""

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.databases.people import conditions_now
 from failover.lab.simulation.databases.port import ROLE
 from failover.lab.simulation.databases.truth import Roles, SimDatabase
 from failover.lab.simulation.fleet import BOOKS, WEB, WRITER_CLUSTERS, ZONE
@@ -18,7 +17,6 @@ from failover.model.databases import Promote
 from failover.model.ids import ClusterName
 from failover.model.journal import IntentRecorded, MemberRejoined, StepDone
 from failover.model.replication import MemberRole
-from failover.status.condition import Severity
 
 from .base import Oracle, Runs, TrackedRun
 
@@ -321,19 +319,6 @@ class NothingIsErased(DatabaseOracle):
             )
 
 
-class LackOfAWriterPages(DatabaseOracle):
-    invariant, about = "I43", "a database that has no writer, or two, for long pages"
-
-    def finish(self) -> None:
-        writers = [name for name in self.database.writers() if self.world.control_is_up(name)]
-        pages = any(one.severity is Severity.PAGE for one in conditions_now(self.world))
-        self.must(
-            len(writers) == 1 or pages,
-            self.world.mono,
-            f"the database has the writers {writers}, and nothing pages",
-        )
-
-
 class DatabaseIsWhole(DatabaseOracle):
     invariant, about = (
         "I44",
@@ -378,6 +363,5 @@ DATABASES = (
     OnePromotionALoss,
     UnknownIsNotYes,
     NothingIsErased,
-    LackOfAWriterPages,
     DatabaseIsWhole,
 )

@@ -1,0 +1,61 @@
+"""What the judge and the oracles find, and the three classes into which a sweep sorts it."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+
+class Harm(StrEnum):
+    """The class of a finding, worst first."""
+
+    DATA = "data-at-risk"
+    """An acknowledged write is lost unannounced, two writers run that nobody accepted, or a foreign object is deleted."""
+    CLIENTS = "clients-harmed-or-people-misled"
+    """Our change harms clients, clients fail without a page, an `OK` or `done` is untrue, or a page is needless or never ends."""
+    LESSER = "lesser"
+    """Everything else, such as a spare replica or a page that is seconds late."""
+
+    @property
+    def words(self) -> str:
+        return self.value.replace("-", " ")
+
+
+_DATA = (
+    "I10 OneWriter", "I14", "I27", "I31", "I34", "I36", "I37 DebtsWhileWanted", "I41", "I47", "I48", "I49", "I50", "I52", "I53",
+)  # fmt: skip
+_CLIENTS = (
+    "I4 NeverEvacuateWhatServes", "I9 CapacityFloor", "I10", "I11 NewAddressesServe", "I13", "I17", "I21 UnfinishedIsNotFinished",
+    "I26 HomeIsRestored", "I39", "I40", "I42", "I44 DatabaseIsWhole", "I45", "I51", "I54", "I55", "liveness",
+)  # fmt: skip
+HARM_OF_ORACLES = dict.fromkeys(_CLIENTS, Harm.CLIENTS) | dict.fromkeys(_DATA, Harm.DATA)
+"""By an oracle's label, or by its invariant. The other oracles guard rules of procedure: if breaking one hurts a client, the
+judge reports that separately.
+"""
+
+
+def harm_of(invariant: str, label: str = "") -> Harm:
+    """The class of everything that an oracle finds."""
+    return HARM_OF_ORACLES.get(label) or HARM_OF_ORACLES.get(invariant, Harm.LESSER)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Violation:
+    """An invariant that did not hold. `check`: the oracle's label, or the judge's rule, such as `unpaged`."""
+
+    invariant: str
+    at: float
+    sentence: str
+    check: str = ""
+    rated: Harm | None = None
+    """The judge rates each finding by itself."""
+
+    @property
+    def harm(self) -> Harm:
+        return self.rated or harm_of(self.invariant, self.check)
+
+    def __str__(self) -> str:
+        return f"{self.invariant} at {self.at:.2f} s: {self.sentence}"
+
+
+def worst_first(violations: list[Violation]) -> list[Violation]:
+    """The violations by class, and within a class in the order in which they were found."""
+    return sorted(violations, key=lambda one: list(Harm).index(one.harm))

@@ -1,0 +1,145 @@
+"""The notes about one simulated fleet. The judge's findings follow from them alone."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+NO_ADDRESS, FOREIGN = "(no address)", "(foreign address)"
+"""In place of a cluster: the DNS name has no answer, or leads out of the fleet. Clients of a foreign address count as served."""
+
+
+class Failures(NamedTuple):
+    """Shares of an application's requests, by the cause of their failure."""
+
+    dead_addresses: float = 0.0
+    errors: float = 0.0
+    too_few_replicas: float = 0.0
+    no_writer: float = 0.0
+
+
+class Endpoint(NamedTuple):
+    """One application in one cluster.
+
+    `answers`: the share of requests that get through without an error; 0 if the cluster is down.
+    `carries`: the share of all the application's clients that its ready replicas can carry; 0 if one of its parts has none.
+    `writes`: whether it reaches a member of its database that takes writes; True without a database.
+    """
+
+    answers: float
+    carries: float
+    writes: bool = True
+
+
+def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, Endpoint]) -> Failures:
+    """What fails if an application's clients spread like this. For example, a third goes to a dead cluster: 33 % fail."""
+    dead = errors = overload = no_writer = 0.0
+    for name, share in shares.items():
+        if name == FOREIGN or share <= 0:
+            continue
+        endpoint = endpoints.get(name)
+        if endpoint is None or not endpoint.answers or not endpoint.carries:
+            dead += share
+        elif not endpoint.writes:
+            no_writer += share
+        else:
+            carried = min(share, endpoint.carries)
+            overload += share - carried
+            errors += carried * (1.0 - endpoint.answers)
+    return Failures(dead, errors, overload, no_writer)
+
+
+class Second(NamedTuple):
+    """One second of the fleet.
+
+    `failures`: by application, behind resolvers that keep each answer for its TTL.
+    `word`: the first word of `failover status`; None if no controller acts.
+    `pages`: the conditions of severity `page` that a running controller exports to Prometheus, as `code/subject`.
+    `received`: the pages that are open at a notifier's receiver.
+    `broken`: whether a cluster is down or returns errors, or the database has not exactly one writer.
+    `writers`: the members of the database that take writes.
+    """
+
+    at: float
+    failures: Mapping[str, Failures]
+    word: str | None = "OK"
+    pages: frozenset[str] = frozenset()
+    received: frozenset[str] = frozenset()
+    broken: bool = False
+    writers: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Change:
+    """A change by the controller, with the share of requests that would fail just before and just after it.
+
+    `accepted`: the policy orders this shedding, or a person overrode the capacity floor.
+    """
+
+    at: float
+    application: str
+    what: str
+    run: str
+    before: float
+    after: float
+    accepted: bool = False
+
+
+@dataclass(slots=True, kw_only=True)
+class Trouble:
+    """A fault that a person could be paged for. `ended`: None while it lasts, and for one that is over at once, such as a crash."""
+
+    name: str
+    began: float
+    ended: float | None = None
+
+
+class Replicas(NamedTuple):
+    """A workload in one cluster. `limits`: its autoscaler's minimum and maximum."""
+
+    wanted: int
+    limits: tuple[int, int] | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Fleet:
+    """What runs and what is published. `replicas`: by workload and cluster. `published`: the clusters in each application's name."""
+
+    replicas: Mapping[str, Mapping[str, Replicas]]
+    published: Mapping[str, frozenset[str]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ending:
+    """The fleet before the first fault, and after all faults have ended and a person has typed what `status` offers.
+
+    * `set_by_others`: (workload, cluster, number) of each change by a person or another tool.
+    * `divided_anew`: workloads whose first division is no longer the intended one. Only their total is compared.
+    * `unlisted`: (application, cluster) that people have taken out of a DNS name.
+    * `lost_writes`: how many acknowledged writes the database's writer lacks.
+    """
+
+    first: Fleet
+    last: Fleet
+    set_by_others: frozenset[tuple[str, str, int]] = frozenset()
+    divided_anew: frozenset[str] = frozenset()
+    unlisted: frozenset[tuple[str, str]] = frozenset()
+    lost_writes: int = 0
+
+
+@dataclass(slots=True, kw_only=True)
+class Record:
+    """Everything that the judge knows.
+
+    * `commands`: when the controller accepted a person's command that changes something.
+    * `loss_accepted_at`, `second_writer_accepted_at`: since when the policy or a person has accepted lost writes, or two writers.
+    * `ending`: None until the fleet has settled.
+    """
+
+    ttl_s: Mapping[str, int]
+    seconds: list[Second] = field(default_factory=list)
+    changes: list[Change] = field(default_factory=list)
+    commands: list[float] = field(default_factory=list)
+    troubles: list[Trouble] = field(default_factory=list)
+    loss_accepted_at: float = float("inf")
+    second_writer_accepted_at: float = float("inf")
+    ending: Ending | None = None

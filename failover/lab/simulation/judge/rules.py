@@ -1,0 +1,224 @@
+"""The judge's rules. Each reads a `Record` and yields findings. docs/simulation.md lists them."""
+
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from failover.lab.simulation.findings import Harm, Violation
+
+from .record import Ending, Failures, Record, Second
+
+FAILING = 0.05
+"""Clients fail from this share of an application's requests."""
+ROUNDING = 0.01
+DETECTION_S = 75
+"""A verdict and its confirmation, or a minute of failed checks; then one evaluation of the conditions."""
+SECONDS_LATE_S = 15
+"""A page that is late by no more than this is a lesser finding."""
+NO_CONTROLLER_S = 60.0
+"""The shipped alert `FailoverNoActingController` pages after this time."""
+HARM_S = 10
+SCRAPE_S = 15
+"""Prometheus may miss a condition that lasts less than one scrape interval."""
+AFTERMATH_S = 60.0
+"""How long a fault that is over at once, such as a crash, may justify a page."""
+ANSWERED_S = 20.0
+"""A page that ends so soon after a person's command has needed that person."""
+
+Rule = Callable[[Record], Iterable[Violation]]
+
+
+def _finding(invariant: str, rule: str, harm: Harm, at: float, sentence: str) -> Violation:
+    return Violation(invariant=invariant, check=rule, rated=harm, at=at, sentence=sentence)
+
+
+def _stretches(flags: Iterable[bool]) -> Iterator[range]:
+    """The indexes of each unbroken stretch of True."""
+    begun = None
+    for index, flag in enumerate([*flags, False]):
+        if flag and begun is None:
+            begun = index
+        elif not flag and begun is not None:
+            yield range(begun, index)
+            begun = None
+
+
+def _fails(second: Second, application: str) -> bool:
+    return sum(second.failures[application]) >= FAILING
+
+
+def _paged(seconds: Sequence[Second]) -> list[bool]:
+    """For each second: whether a page is open at a receiver, or a shipped alert rule of severity `page` fires."""
+    found, acted_at = [], seconds[0].at if seconds else 0.0
+    for one in seconds:
+        acted_at = acted_at if one.word is None else one.at
+        found.append(bool(one.pages or one.received) or one.at - acted_at >= NO_CONTROLLER_S)
+    return found
+
+
+def _describe(seconds: Sequence[Second], application: str) -> str:
+    """For example: `17% of the requests of shop fail (too few replicas) for 90 s, under OK`."""
+    shares = [
+        sum(column) / len(seconds)
+        for column in zip(*(one.failures[application] for one in seconds), strict=True)
+    ]
+    cause = Failures._fields[shares.index(max(shares))].replace("_", " ")
+    word = Counter(one.word for one in seconds).most_common(1)[0][0] or "no acting controller"
+    return f"{sum(shares):.0%} of the requests of {application} fail ({cause}) for {len(seconds)} s, under {word}"
+
+
+def _too_long(record: Record, flags: Iterable[bool]) -> Iterator[tuple[Harm, list[Second]]]:
+    """The stretches that last longer than detection takes."""
+    for stretch in _stretches(flags):
+        if len(stretch) > DETECTION_S:
+            barely = len(stretch) <= DETECTION_S + SECONDS_LATE_S and stretch.stop < len(record.seconds)
+            yield Harm.LESSER if barely else Harm.CLIENTS, record.seconds[stretch.start : stretch.stop]
+
+
+def unpaged(record: Record) -> Iterator[Violation]:
+    """Clients fail, or the database has two writers, and nothing pages."""
+    quiet = [(one, not paged) for one, paged in zip(record.seconds, _paged(record.seconds), strict=True)]
+    for application in record.ttl_s:
+        for harm, seconds in _too_long(
+            record, (silent and _fails(one, application) for one, silent in quiet)
+        ):
+            sentence = f"nothing pages while {_describe(seconds, application)}"
+            yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
+    for harm, seconds in _too_long(record, (silent and len(one.writers) > 1 for one, silent in quiet)):
+        sentence = f"nothing pages while {' and '.join(seconds[0].writers)} take writes, for {len(seconds)} s"
+        yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
+
+
+def untrue_ok(record: Record) -> Iterator[Violation]:
+    """`status` says OK while clients fail."""
+    for application in record.ttl_s:
+        untrue = (one.word == "OK" and _fails(one, application) for one in record.seconds)
+        for harm, seconds in _too_long(record, untrue):
+            yield _finding("I43", "untrue-ok", harm, seconds[0].at, _describe(seconds, application))
+
+
+def harm_by_our_change(record: Record) -> Iterator[Violation]:
+    """A change of the controller makes more requests fail, and that lasts. Each run is reported once."""
+    times, reported = [one.at for one in record.seconds], set()
+    for change in record.changes:
+        if change.after - change.before < FAILING or change.accepted or change.run in reported:
+            continue
+        since = record.seconds[bisect_left(times, change.at) :]
+        worse = (sum(one.failures[change.application]) >= change.before + FAILING for one in since)
+        stretch = next(_stretches(worse), range(0))
+        if len(stretch) >= HARM_S and stretch.start <= record.ttl_s[change.application] + 2:
+            reported.add(change.run)
+            sentence = (
+                f"{change.run} changes {change.what}: failed requests of {change.application} go from "
+                f"{change.before:.0%} to {change.after:.0%}, for {len(stretch)} s"
+            )
+            yield _finding("I56", "harm", Harm.CLIENTS, change.at, sentence)
+
+
+def needless_page(record: Record) -> Iterator[Violation]:
+    """A page ends by itself, although no client failed and nothing was broken."""
+    seconds = record.seconds
+    for page in sorted({page for one in seconds for page in one.pages}):
+        for stretch in _stretches(page in one.pages for one in seconds):
+            if len(stretch) >= SCRAPE_S and stretch.stop < len(seconds) and not _had_cause(record, stretch):
+                sentence = f"{page} pages for {len(stretch)} s, while every cluster serves"
+                yield _finding("I45", "needless-page", Harm.CLIENTS, seconds[stretch.start].at, sentence)
+
+
+def _had_cause(record: Record, stretch: range) -> bool:
+    began, ended = record.seconds[stretch.start].at, record.seconds[stretch.stop - 1].at
+    lately = record.seconds[max(0, stretch.start - SCRAPE_S) : stretch.stop]
+    return (
+        any(max(began, ended - ANSWERED_S) <= at <= ended + 1 for at in record.commands)
+        or any(
+            one.began <= ended and began < (one.ended or one.began + AFTERMATH_S) for one in record.troubles
+        )
+        or any(one.broken for one in record.seconds[stretch.start : stretch.stop])
+        or any(sum(failures) > 0.001 for one in lately for failures in one.failures.values())
+    )
+
+
+def second_writer(record: Record) -> Iterator[Violation]:
+    """Two members of the database take writes, and neither the policy nor a person has accepted that."""
+    for one in record.seconds:
+        if len(one.writers) > 1 and one.at < record.second_writer_accepted_at:
+            sentence = f"{' and '.join(one.writers)} take writes, which nobody has accepted"
+            yield _finding("I48", "second-writer", Harm.DATA, one.at, sentence)
+            return
+
+
+def wrong_ending(record: Record) -> Iterator[Violation]:
+    """The fleet has settled, and a page is open, a client fails, a write is missing, or something differs from the start."""
+    if record.ending is None:
+        return
+    ending, last = record.ending, record.seconds[-1]
+    if ending.lost_writes and last.at < record.loss_accepted_at:
+        sentence = f"the writer lacks {ending.lost_writes} acknowledged writes, which nobody has accepted"
+        yield _finding("I49", "lost-write", Harm.DATA, last.at, sentence)
+    if pages := sorted(last.pages | last.received):
+        yield _finding(
+            "I45", "endless-page", Harm.CLIENTS, last.at, f"still open in the end: {', '.join(pages)}"
+        )
+    for application, failures in last.failures.items():
+        if (share := sum(failures)) >= FAILING or (share >= ROUNDING and last.word == "OK"):
+            harm = Harm.CLIENTS if share >= FAILING else Harm.LESSER
+            sentence = f"in the end {share:.0%} of the requests of {application} fail, under {last.word}"
+            yield _finding("I44", "failing-in-the-end", harm, last.at, sentence)
+    for sentence in (*_other_replicas(ending), *_other_names(ending)):
+        yield _finding("I44", "differs-in-the-end", Harm.LESSER, last.at, f"{sentence}, under {last.word}")
+
+
+def _other_replicas(ending: Ending) -> Iterator[str]:
+    for workload, first in ending.first.replicas.items():
+        last = ending.last.replicas.get(workload, {})
+        before = {name: one.wanted for name, one in first.items()}
+        after = {name: last[name].wanted if name in last else 0 for name in first}
+        theirs = {name for name in first if (workload, name, after[name]) in ending.set_by_others}
+        if any(one.limits for one in first.values()):  # the number is the autoscaler's
+            limits = {name: one.limits for name, one in last.items() if one.limits != first[name].limits}
+            if limits:
+                yield f"the autoscalers of {workload} end with the limits {limits}"
+            same = all(bool(before[name]) == bool(after[name]) for name in first.keys() - theirs)
+        elif workload in ending.divided_anew:
+            scaled = any(one == workload for one, _, _ in ending.set_by_others)
+            same = scaled or sum(before.values()) == sum(after.values())
+        else:
+            same = all(before[name] == after[name] for name in first.keys() - theirs)
+        if not same:
+            yield f"{workload} ends as {after}, and began as {before}"
+
+
+def _other_names(ending: Ending) -> Iterator[str]:
+    for application, first in ending.first.published.items():
+        gone = first - ending.last.published[application]
+        if lacking := sorted(name for name in gone if (application, name) not in ending.unlisted):
+            yield f"in the end the name of {application} lacks {', '.join(lacking)}"
+
+
+OF_PAGES_AND_STATUS: tuple[Rule, ...] = (unpaged, untrue_ok)
+RULES: tuple[Rule, ...] = (
+    second_writer,
+    *OF_PAGES_AND_STATUS,
+    harm_by_our_change,
+    needless_page,
+    wrong_ending,
+)
+INVARIANTS = frozenset({"I43", "I44", "I45", "I48", "I49", "I56"})
+"""The invariants that the findings name."""
+
+
+def judge(record: Record, rules: Sequence[Rule] = RULES) -> list[Violation]:
+    """All findings about a fleet."""
+    return [finding for rule in rules for finding in rule(record)]
+
+
+def timeline(record: Record) -> Iterator[str]:
+    """Lines for the log of a seed: one whenever the failures, the headline or the pages change."""
+    before = ""
+    for one in record.seconds:
+        shares = ", ".join(f"{name} {round(sum(found) * 20) * 5}%" for name, found in one.failures.items())
+        pages = ", ".join(sorted(one.pages | one.received)) or "none"
+        line = f"judge: failing {shares}; status {one.word or 'has no acting controller'}; pages: {pages}"
+        if line != before:
+            yield f"{one.at:10.3f} {line}"
+        before = line

@@ -1,0 +1,124 @@
+"""Reads from the simulated world where clients go and what they meet there. It changes nothing, so a seed's log stays the same."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+
+from failover.lab.simulation.fleet import APEX, MAIN_WORKLOADS, ZONE
+from failover.lab.simulation.lost_requests import CARRIES
+from failover.lab.simulation.true_state import TrueState
+from failover.lab.twins.zone import Version
+from failover.model.ids import ClusterName
+from failover.model.observation import Outcome, Signal
+from failover.model.policy import WorkloadRef
+from failover.model.records import RecordSet
+
+from .record import FOREIGN, NO_ADDRESS, Endpoint, Fleet, Replicas
+
+
+def _spread(world: TrueState, found: RecordSet | None) -> dict[str, float]:
+    if found is None or not found.values:
+        return {NO_ADDRESS: 1.0}
+    weights = found.weights or (1,) * len(found.values)
+    shares: dict[str, float] = {}
+    for address, weight in zip(found.values, weights, strict=True):
+        name = world.cluster_at(address) or FOREIGN
+        shares[name] = shares.get(name, 0.0) + weight / sum(weights)
+    return shares
+
+
+def served_versions(world: TrueState) -> list[Version]:
+    """The content of the zone at each name server that answers."""
+    zone = world.zones[ZONE]
+    return [zone.seen_by(server) for server in zone.servers if server.answers]
+
+
+def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -> dict[str, float]:
+    """Where name servers with these versions of the zone send an application's clients. The provider's health checks count."""
+    zone, key = world.zones[ZONE], (f"{application}.{APEX}", "A")
+    if not versions:
+        return {NO_ADDRESS: 1.0}
+    if all(one is versions[0] for one in versions):
+        return _spread(world, zone.answers(versions[0], zone.is_healthy).get(key))
+    total: Counter[str] = Counter()
+    for one in versions:
+        total.update(shares_of(world, application, [one]))
+    return {name: share / len(versions) for name, share in total.items()}
+
+
+def demand_of(world: TrueState, application: str) -> float:
+    """The replicas that all clients need: those that the fleet began with, whatever runs now.
+
+    Behind its owner's weights a cluster may get more clients than it carries at rest. Then the demand is as high as it can carry.
+    """
+    ref, steered = MAIN_WORKLOADS[application], world.steered
+    first: dict[str, int] = {name: world.first_replicas(name, ref) for name in world.clusters}
+    if steered is None or steered.application != application:
+        return sum(first.values())
+    as_owned = replace(world.zones[ZONE].current.routed[steered.name], records=steered.records)
+    shares = {
+        name: share for name, share in _spread(world, steered.answers(as_owned)).items() if first.get(name)
+    }
+    carried = (CARRIES * first[name] / share for name, share in shares.items() if share)
+    return min([sum(first[name] for name in shares), *carried])
+
+
+def _ready(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:
+    cluster = world.clusters[name]
+    workload = cluster.workloads.get(ref)
+    if workload is None:
+        return 0
+    due = (
+        0 if cluster.faults.never_ready else sum(count for at, count in workload.starting if at <= world.mono)
+    )
+    return min(workload.wanted, workload.ready + due)
+
+
+def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, Endpoint]:
+    """What a client of the application meets in each cluster."""
+    ref, found = MAIN_WORKLOADS[application], dict[str, Endpoint]()
+    parts = world.parts if ref in world.parts else ()
+    writing = _clusters_that_write(world, application)
+    for name in world.clusters:
+        path = world._outcome_of_path(name, application, Signal.DATA_PLANE)
+        answers = 0.0 if world.is_dead(name) or path is not Outcome.OK else 1.0 - world.gray_share(name)
+        ready = _ready(world, name, ref) if all(_ready(world, name, part) for part in parts) else 0
+        found[name] = Endpoint(
+            answers, CARRIES * ready / demand if demand else float(bool(ready)), name in writing
+        )
+    return found
+
+
+def _clusters_that_write(world: TrueState, application: str) -> set[ClusterName]:
+    """The clusters from which the application's writes reach a writer.
+
+    They follow the writer's DNS name. Without one, an application `beside` the database uses the member of its own region, and
+    any other finds the writer by itself.
+    """
+    database = world.database
+    entry = next(one for one in world.full_policy.applications if one.name == application)
+    if database is None or not entry.databases:
+        return set(world.clusters)
+    writers, policy = [name for name in database.writers() if not world.is_dead(name)], database.database
+    if policy.dns is not None:
+        published = world.zones[ZONE].current.record_sets
+        records = (policy.dns.leading_to(policy.member(name)) for name in writers)
+        named = any(one.key in published and published[one.key].values == one.values for one in records)
+        return set(world.clusters) if named else set()
+    regions = {world.region_of(name) for name in writers} if entry.beside or not writers else world.regions
+    return {name for name in world.clusters if world.region_of(name) in regions}
+
+
+def fleet_of(world: TrueState) -> Fleet:
+    """What runs and what is published now."""
+    replicas: dict[str, dict[str, Replicas]] = {}
+    for name, cluster in world.clusters.items():
+        for ref, one in cluster.workloads.items():
+            limits = (one.autoscaler.min_replicas, one.autoscaler.max_replicas) if one.autoscaler else None
+            replicas.setdefault(ref.name, {})[name] = Replicas(one.wanted, limits)
+    current = [world.zones[ZONE].current]
+    published = {
+        application: frozenset(shares_of(world, application, current)) - {FOREIGN, NO_ADDRESS}
+        for application in MAIN_WORKLOADS
+    }
+    return Fleet(replicas=replicas, published=published)

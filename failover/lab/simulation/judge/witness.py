@@ -1,0 +1,212 @@
+"""Takes the judge's notes while a simulated fleet lives.
+
+Of the controller it reads only what people see: the first word of `failover status`, and the conditions that page.
+"""
+
+import asyncio
+from collections import deque
+from dataclasses import replace
+
+from failover.lab.simulation import trace
+from failover.lab.simulation.autoscalers import MANAGER
+from failover.lab.simulation.faults import FAULTS
+from failover.lab.simulation.fleet import BATCH, BOOKS, MAIN_WORKLOADS, WEB, WEIGHTED, ZONE
+from failover.lab.simulation.lost_requests import Resolvers
+from failover.lab.simulation.oracles.base import Runs
+from failover.lab.simulation.settling import follow_status
+from failover.lab.simulation.world import SimulatedWorld
+from failover.model.databases import Promote
+from failover.model.plan import RunKind
+from failover.model.policy import OnShortage
+from failover.status.condition import Rank, Severity
+from failover.status.headline import WORDS
+
+from . import truth
+from .record import Change, Ending, Endpoint, Fleet, Record, Second, Trouble, failures_of
+from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
+
+ON_PURPOSE = ("people", "edits")
+"""Areas of faults that are nothing to page for: a person did it on purpose."""
+LOOK_S = 17.0
+"""Longer than a simulated controller takes to evaluate its conditions again."""
+RETRY_S, PATIENCE_S = 40.0, 400.0
+"""A receiver that has refused a message is offered it again after five minutes."""
+
+
+class Witness:
+    """Call `begin` once the fleet is healthy, pass it every event, and call `wait_for_the_end` after the last fault."""
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        self._world, self._runs = world, runs
+        self.record = Record(ttl_s={name: world.ttl_s(name) for name in MAIN_WORKLOADS})
+        self._resolvers = {name: Resolvers[str](ttl_s) for name, ttl_s in self.record.ttl_s.items()}
+        self._demands = {name: deque[float](maxlen=ttl_s + 1) for name, ttl_s in self.record.ttl_s.items()}
+        self._endpoints: dict[str, dict[str, Endpoint]] = {}
+        self._zone_versions = deque([world.zones[ZONE].current], maxlen=2)
+        self._first: Fleet | None = None
+        self._rebalanced = False
+
+    def begin(self) -> None:
+        """Take a note now and in every second to come."""
+        self._first = truth.fleet_of(self._world)
+        if self._world.database is not None:
+            promote = self._world.database.database.promote
+            self._accept(loss=promote is not Promote.PERSON, second_writer=promote is Promote.UNFENCED)
+        self._note_second()
+
+    def _accept(self, *, loss: bool, second_writer: bool) -> None:
+        record, now = self.record, self._world.mono
+        if loss:
+            record.loss_accepted_at = min(now, record.loss_accepted_at)
+        if second_writer:
+            record.second_writer_accepted_at = min(now, record.second_writer_accepted_at)
+
+    def _note_second(self) -> None:
+        world, failures = self._world, {}
+        versions = truth.served_versions(world)
+        for name in MAIN_WORKLOADS:
+            self._demands[name].append(truth.demand_of(world, name))
+            self._endpoints[name] = truth.endpoints_of(world, name, min(self._demands[name]))
+            shares = self._resolvers[name].ask(truth.shares_of(world, name, versions))
+            failures[name] = failures_of(shares, self._endpoints[name])
+        writers = tuple(world.database.writers()) if world.database is not None else ()
+        if world.database is not None and world.database.strays:  # a person has promoted a copy by hand
+            self._accept(loss=True, second_writer=True)
+        unwell = any(one.answers < 1 for endpoints in self._endpoints.values() for one in endpoints.values())
+        word, pages = self._announced()
+        self.record.seconds.append(
+            Second(
+                at=world.mono,
+                failures=failures,
+                word=word,
+                pages=pages,
+                received=frozenset(key.split("/", 2)[2] for _, key in world.receivers.open),
+                broken=unwell or (world.database is not None and len(writers) != 1),
+                writers=writers,
+            )
+        )
+        asyncio.get_running_loop().call_later(1.0, self._note_second)
+
+    def _announced(self) -> tuple[str | None, frozenset[str]]:
+        """The first word of `status`, and the conditions that page at any running controller."""
+        word, pages = None, set[str]()
+        for process in self._world.processes:
+            if process.controller is None or not process.alive or not process.clock.running.is_set():
+                continue
+            conditions = process.controller.conditions.conditions.values()
+            pages |= {f"{one.code}/{one.subject}" for one in conditions if one.severity is Severity.PAGE}
+            if word is None and process.controller.acting:
+                word = WORDS.get(min((one.rank for one in conditions), default=Rank.NONE), "WARNING")
+        return word, frozenset(pages)
+
+    def see(self, event: trace.Event) -> None:
+        if isinstance(event, trace.Published):
+            self._zone_versions.append(self._world.zones[ZONE].current)
+        elif isinstance(event, trace.Applied) and event.kind in ("scale", "records", "object"):
+            self._note_change(event)
+        elif isinstance(event, trace.FaultSwitched):
+            if event.fault not in FAULTS or FAULTS[event.fault].area not in ON_PURPOSE:
+                self._note_trouble(event.fault, on=event.on)
+        elif isinstance(event, trace.ControllerEvent) and event.what in ("frozen", "thawed"):
+            self._note_trouble(f"{event.holder} is frozen", on=event.what == "frozen")
+        elif isinstance(event, trace.CommandAnswered) and event.verb not in ("plan", "policy-push"):
+            self._note_command(event)
+
+    def _note_trouble(self, name: str, *, on: bool) -> None:
+        troubles = self.record.troubles
+        if on:
+            troubles.append(Trouble(name=name, began=self._world.mono))
+        elif lasting := [one for one in troubles if one.name == name and one.ended is None]:
+            lasting[-1].ended = self._world.mono
+
+    def _note_command(self, event: trace.CommandAnswered) -> None:
+        if event.refused:
+            return
+        if event.request.get(
+            "accept_loss"
+        ):  # also without an answer: the controller may have died after it began
+            self._accept(loss=True, second_writer=True)
+        if "error" not in event.answer:
+            self.record.commands.append(event.at)
+            self._rebalanced |= event.request.get("kind") == "rebalance"
+
+    def _note_change(self, event: trace.Applied) -> None:
+        """Compare the failures with and without this one change, as if resolvers followed at once."""
+        world, run = self._world, self._runs.of_intent(event.intent)
+        for name, known in self._endpoints.items():
+            now = truth.endpoints_of(world, name, truth.demand_of(world, name))
+            shares = earlier_shares = truth.shares_of(world, name, [self._zone_versions[-1]])
+            earlier, what = now, "a DNS name"
+            if event.kind == "records":
+                earlier_shares = truth.shares_of(world, name, [self._zone_versions[0]])
+            else:
+                earlier = now | {
+                    event.target: now[event.target]._replace(carries=known[event.target].carries)
+                }
+                numbers = f" from {event.seen} to {event.after}" if event.kind == "scale" else ""
+                what = f"{event.workload} in {event.target}{numbers}"
+                known[event.target] = now[event.target]
+            before, after = sum(failures_of(earlier_shares, earlier)), sum(failures_of(shares, now))
+            if after <= before:
+                continue
+            sheds = event.kind == "scale" and run is not None and self._may_shed(name, run.plan.run_kind)
+            self.record.changes.append(
+                Change(
+                    at=event.at,
+                    application=name,
+                    what=what,
+                    run=f"{run.id} ({run.plan.run_kind.value} of {run.actor})" if run else "an unknown run",
+                    before=before,
+                    after=after,
+                    accepted=sheds or (run is not None and "capacity-floor" in run.plan.overrides),
+                )
+            )
+
+    def _may_shed(self, application: str, kind: RunKind) -> bool:
+        """Whether the policy orders that this application gives up replicas after a loss, for one of an earlier tier."""
+        applications = self._world.full_policy.applications
+        tier = next(one.tier for one in applications if one.name == application)
+        return kind in (RunKind.EVACUATION, RunKind.STEERING) and any(
+            one.on_shortage is OnShortage.SHED and one.tier < tier for one in applications
+        )
+
+    async def wait_for_the_end(self) -> None:
+        """Wait for one more evaluation of the conditions. While something is wrong, a person types what `status` offers."""
+        world, began = self._world, self._world.mono
+        await world.clock.sleep(LOOK_S)
+        while True:
+            self.record.ending = self._ending()
+            wrong = {one.check for one in wrong_ending(self.record)} - {"lost-write"}
+            patience_s = PATIENCE_S if "endless-page" in wrong else DETECTION_S + 2 * SECONDS_LATE_S
+            if not wrong or world.mono - began > patience_s:
+                return
+            await follow_status(world, lambda: True)
+            await world.clock.sleep(RETRY_S)
+
+    def _ending(self) -> Ending:
+        world, first, last = self._world, self._first, truth.fleet_of(self._world)
+        assert first is not None
+        set_by_others = frozenset(
+            (ref.name, str(name), number)
+            for name, cluster in world.clusters.items()
+            for _, ref, number, manager in cluster.scaled_by
+            if not manager.startswith(("failover", MANAGER))
+        )
+        # A weighted fleet begins with even replicas. A rebalancing divides a person's numbers anew.
+        divided_anew = {name for name, _, _ in set_by_others if self._rebalanced}
+        divided_anew |= first.replicas.keys() - {BATCH.name, BOOKS.name} if world.trait == WEIGHTED else set()
+        lost_writes = 0
+        if (database := world.database) is not None:
+            writers = database.writers()
+            lost_writes = len(database.lost(writers[0])) if len(writers) == 1 else 0
+            if database.beside:  # `shop` follows the writer, which the oracle of I44 checks
+                divided_anew.add(WEB.name)
+                first = replace(first, published={"ledger": first.published["ledger"]})
+        return Ending(
+            first=first,
+            last=last,
+            set_by_others=set_by_others,
+            divided_anew=frozenset(divided_anew),
+            unlisted=frozenset((str(one), str(name)) for one, name in (*world.unnamed, *world.unplaced)),
+            lost_writes=lost_writes,
+        )

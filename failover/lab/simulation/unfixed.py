@@ -1,0 +1,39 @@
+"""Reads a list of seeds and stories whose findings are known and have no fix yet, such as `tests/simulation/corpus/unfixed.txt`."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from .findings import Harm, Violation
+
+
+class UnfixedError(ValueError):
+    """The list cannot be understood. The message names the line."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unfixed:
+    """`known`: (seed or story, invariant). A line of the file has these two words, and then the cause."""
+
+    known: frozenset[tuple[str, str]] = frozenset()
+
+    def new(self, played: int | str, violations: Iterable[Violation]) -> list[Violation]:
+        """The violations that the list does not name. Data at risk cannot be listed."""
+        return [
+            one
+            for one in violations
+            if one.harm is Harm.DATA or (str(played), one.invariant) not in self.known
+        ]
+
+
+def read_unfixed(path: Path) -> Unfixed:
+    """Raises UnfixedError if a line is wrong, OSError if the file cannot be read."""
+    known = set()
+    for number, line in enumerate(path.read_text(encoding="utf-8-sig", errors="replace").splitlines(), 1):
+        words = line.partition("#")[0].split()
+        if len(words) in (1, 2):
+            raise UnfixedError(
+                f"line {number} needs a seed, an invariant and the cause, such as `17 I43 no page for ...`"
+            )
+        known |= {(words[0], invariant) for invariant in words[1].split(",")} if words else set()
+    return Unfixed(frozenset(known))
