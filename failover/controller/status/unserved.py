@@ -6,6 +6,9 @@ from failover.model.policy import Timing
 from failover.model.time import Now
 from failover.model.verdict import Judgement, Verdict, VerdictKind, Vote
 
+RECENT_S = 10.0
+"""A success may be this much older than the verdict that it ends."""
+
 
 def is_reached(verdict: Verdict, timing: Timing, now: Now) -> bool:
     """Whether an UNKNOWN cluster is seen to serve. A vantage that has just started counts from its first success."""
@@ -21,20 +24,36 @@ def _is_voted_down(verdict: Verdict) -> bool:
     return any(one.vote is Vote.DOWN for one in verdict.data.votes)
 
 
+def _has_answered_since(verdict: Verdict, mono: float) -> bool:
+    return verdict.last_success_mono is not None and verdict.last_success_mono >= mono
+
+
 class Unserved:
     """Knows only the judgements of which a status was built."""
 
     def __init__(self) -> None:
         self._since: dict[ClusterName, Beginning] = {}
         self._failed: set[ClusterName] = set()
+        self._lost_at: dict[ClusterName, float] = {}
+        """When each cluster was last seen with a confirmed loss, in monotonic seconds."""
 
     def since(self, judgement: Judgement, now: Now) -> dict[ClusterName, str]:
-        """A warm-up begins the count anew, unless a vantage has seen the cluster fail: no verdict is expected before its end."""
+        """A warm-up begins the count anew, unless a vantage has seen the cluster fail: no verdict is expected before its end.
+
+        So does a lost cluster that answers again: its vantages need some probes to agree that it is back.
+        """
         unseen = {
             one.subject.cluster: one
             for one in judgement.verdicts
             if one.subject.application is None and not one.serves
         }
+        for name, one in unseen.items():
+            if one.kind.no_longer_serves and one.confirmed:
+                self._lost_at[name] = now.mono
+            elif name in self._lost_at and _has_answered_since(one, self._lost_at[name] - RECENT_S):
+                del self._lost_at[name]
+                self._since.pop(name, None)
+        self._lost_at = {name: at for name, at in self._lost_at.items() if name in unseen}
         self._failed = {name for name, one in unseen.items() if _is_voted_down(one) or name in self._failed}
         counted = unseen if judgement.warm_up is None else self._failed
         self._since = {name: self._since.get(name) or Beginning(now) for name in counted}
