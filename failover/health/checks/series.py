@@ -9,6 +9,7 @@ from failover.model.text import some
 
 LIMIT_PERCENT = 5.0
 LASTING_S = 60.0
+STILL_S = 10.0
 QUIET_S = 20.0
 """Failures with a shorter pause between them count as one stretch."""
 RECOVERY_BY_CHANCE = 0.0001
@@ -116,7 +117,10 @@ class CheckSeries:
         self.lasting = self.failing and (self.lasting or self._has_lasted(failed, now_mono))
 
     def _has_lasted(self, failed: list[Sample], now_mono: float) -> bool:
-        """A stray failure some minutes ago does not make a new failure old: both halves of the minute need one."""
+        """A stray failure some minutes ago does not make a new failure old: the first half of the minute needs one too.
+
+        Nor does a failure that has just ended page: a request must have failed in the last seconds.
+        """
         ages = [now_mono - one.at_mono for one in failed]
         early = any(LASTING_S / 2 < age <= 1.5 * LASTING_S for age in ages)
-        return now_mono - self._since >= LASTING_S and early and min(ages) <= LASTING_S / 2
+        return now_mono - self._since >= LASTING_S and early and min(ages) <= STILL_S

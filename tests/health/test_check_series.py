@@ -1,0 +1,20 @@
+"""When a failing check begins to page."""
+
+import pytest
+
+from failover.health.checks.series import CheckSeries
+
+
+@pytest.mark.parametrize(("fails_until_s", "pages"), [(70, True), (45, False)])
+def test_errors_that_ended_before_their_minute_was_full_do_not_page_afterwards(
+    fails_until_s: int, pages: bool
+) -> None:
+    """Every other request fails, so the check stays `failing` for a while after the last error."""
+    series, paged = CheckSeries(), False
+    for number in range(40):
+        at = number * 2.5
+        passed = at > fails_until_s or number % 4 >= 2
+        series.add(at, f"vantage-{number % 2}", passed, "HTTP 500", vantages=2, fresh_s=30.0)
+        paged |= series.lasting
+        assert series.failing or not 30 <= at <= 65
+    assert paged is pages
