@@ -40,6 +40,7 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 of 2 seeds, 0 failed" in done.stderr
     assert "never met: " in done.stdout
+    assert "data at risk 0, clients harmed or people misled 0, lesser 0" in done.stdout
     assert done.stdout.strip().endswith("0 failed")
 
 
@@ -58,6 +59,7 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
             ["--scenario", "dyn-2016", "--hours", "1", "--marks"],
             "--marks, --hours would mean nothing with --scenario",
         ),
+        (["--seeds", "1..2", "--unfixed", "nowhere.txt"], "--unfixed nowhere.txt: No such file or directory"),
         (["--story", "nowhere.json"], "--story nowhere.json: No such file or directory"),
         (["--scenario", "dyn-2O16"], "dyn-2016"),
     ],

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from failover.execution.guards.rules import RULES, Firmness
 from failover.lab.simulation.faults import FAULTS
+from failover.lab.simulation.judge.rules import RULES as JUDGES_RULES
 from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
 from failover.lab.simulation.scenario_file import known_scripts
 from failover.model.records import CAPABILITIES, ZoneCapabilities
@@ -61,8 +62,9 @@ def simulation_table() -> str:
     """How much the simulation can break and check."""
     rows = {
         "kinds of faults": len(FAULTS),
-        "oracles, at least one for each invariant": len({*ORACLES, *DATABASE_ORACLES}),
-        "mutants, each caught by the oracles that it names": len(MUTANTS),
+        "rules of the judge": len(JUDGES_RULES),
+        "oracles": len({*ORACLES, *DATABASE_ORACLES}),
+        "mutants, each caught by the invariants that it names": len(MUTANTS),
         "replayed post-mortems": len(known_scripts()),
     }
     return "| what | number |\n|---|---|\n" + "\n".join(

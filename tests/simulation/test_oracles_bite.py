@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from failover.lab.simulation.judge import rules
 from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
 from failover.lab.simulation.player import Result, ScheduledFault, play, schedule_of
 from failover.lab.simulation.saved_seed import read_story
@@ -221,7 +222,7 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
     invariants = {f"I{number}" for number in range(1, 55)}
-    assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} == invariants
+    assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} | rules.INVARIANTS == invariants
     assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} == invariants | {"liveness"}
     caught = {name for name, *_ in (*CAUGHT, *HALVES)} | set(CAUGHT_IN_STORIES) | set(CAUGHT_IN_LOSSES)
     assert caught == {mutant.name for mutant in MUTANTS}

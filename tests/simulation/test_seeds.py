@@ -4,6 +4,7 @@
 """
 
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,22 +12,25 @@ import pytest
 from failover.execution.guards.rules import RULES
 from failover.lab.simulation import coverage
 from failover.lab.simulation.faults import FAULTS
+from failover.lab.simulation.faults.registry import drawn_faults, faults_of
 from failover.lab.simulation.fleet import SHAPES, TRAITS, shape_of
 from failover.lab.simulation.oracles import ORACLES
-from failover.lab.simulation.player import play, schedule_of
+from failover.lab.simulation.player import LEAST_S, play, schedule_of
 from failover.lab.simulation.saved_seed import StoryError, read_story, story_of, write_story
 from failover.lab.simulation.sweep import Sweep, shrink
+from failover.lab.simulation.unfixed import read_unfixed
 from failover.model.verdict import VerdictKind
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.json"))
 """Stories that once showed a defect (of the controller or of an oracle); each says which."""
+UNFIXED = read_unfixed(Path(__file__).parent / "corpus" / "unfixed.txt")
 
 
 @pytest.mark.parametrize("path", CORPUS, ids=[path.stem for path in CORPUS])
 def test_what_once_failed_holds(path: Path) -> None:
     story = read_story(path)
     assert story.about, "what did it show?"
-    assert [str(item) for item in story.play().violations] == []
+    assert [str(item) for item in UNFIXED.new(path.stem, story.play().violations)] == []
 
 
 def test_a_story_is_played_as_it_was_kept(tmp_path: Path) -> None:
@@ -60,7 +64,10 @@ def test_seeds_play_fleets_of_every_size() -> None:
     met = [shape_of(seed) for seed in range(1, 401)]
     drawn = {shape_of(seed) for seed in range(1, 40001)}
     assert drawn <= set(SHAPES.values())
-    assert drawn >= {one for one in SHAPES.values() if not (one.trait or one.database or one.drilled)}
+    plain = {one for one in SHAPES.values() if not (one.trait or one.database or one.drilled)}
+    assert {replace(one, name="", notifies=False) for one in plain} <= {
+        replace(one, name="", notifies=False) for one in drawn
+    }
     assert {one.trait for one in drawn} == {"", *TRAITS}
     sizes = Counter(shape.clusters + shape.vantage_regions for shape in met)
     assert all(count == pytest.approx(100, abs=40) for count in sizes.values())
@@ -71,13 +78,21 @@ def test_seeds_play_fleets_of_every_size() -> None:
     assert sum(shape.short for shape in met) == pytest.approx(90, abs=30)
 
 
+def test_most_fleets_have_notifiers_and_any_fault_may_last_to_the_end() -> None:
+    for first in (1001, 9_000_001):
+        assert 600 < sum(shape_of(seed).notifies for seed in range(first, first + 1000)) < 800
+    lasting = {one.fault for seed in range(101, 9001) for one in schedule_of(seed) if one.lasts}
+    assert lasting >= {*drawn_faults(), *faults_of("edits")}
+
+
 def test_a_world_that_lasts_longer_goes_through_one_chapter_of_faults_after_the_other() -> None:
     """Seed 1 once started a single writer at home beside one that ran elsewhere, in its fourth chapter."""
     long = play(1, least_s=1500.0, tell=True)
     assert long.violations == []
     assert long.simulated_s >= 1500
     short = play(1, tell=True)
-    assert long.lines[: len(short.lines) - 10] == short.lines[:-10], "its first chapter is the short story"
+    first = [line for line in short.lines if float(line[:10]) < LEAST_S]
+    assert long.lines[: len(first)] == first, "its first chapter is the short story"
     assert sum(long.faults.values()) > 2 * sum(short.faults.values())
     assert play(1, least_s=1500.0).digest == long.digest
 

@@ -1,0 +1,210 @@
+"""The judge's rules, on notes that are written by hand, and the classes into which a sweep sorts findings."""
+
+import json
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from failover.cli import render
+from failover.cli.views.simulation import simulate
+from failover.lab.simulation import sweep
+from failover.lab.simulation.findings import HARM_OF_ORACLES, Harm, Violation
+from failover.lab.simulation.judge.record import (
+    FOREIGN,
+    NO_ADDRESS,
+    Change,
+    Ending,
+    Endpoint,
+    Failures,
+    Fleet,
+    Record,
+    Replicas,
+    Second,
+    Trouble,
+    failures_of,
+)
+from failover.lab.simulation.judge.rules import judge
+from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
+from failover.lab.simulation.player import Result
+from failover.lab.simulation.unfixed import UnfixedError, read_unfixed
+
+WELL = Endpoint(answers=1.0, carries=0.75)
+FAILING = {"shop": Failures(dead_addresses=0.3)}
+PAGE = frozenset({"loss/region/north"})
+FLEET = Fleet(replicas={"web": {"a": Replicas(4), "b": Replicas(4)}}, published={"shop": frozenset("ab")})
+
+
+def notes(seconds: range = range(0), total: int = 300, **during: Any) -> Record:
+    """A fleet in which all is well, except in these seconds."""
+    well = [Second(at=float(at), failures={"shop": Failures()}) for at in range(total)]
+    return Record(
+        ttl_s={"shop": 5}, seconds=[one._replace(**during) if one.at in seconds else one for one in well]
+    )
+
+
+def found(record: Record) -> list[tuple[str, Harm]]:
+    return [(one.check, one.harm) for one in judge(record)]
+
+
+@pytest.mark.parametrize(
+    ("shares", "second", "expected"),
+    [
+        ({"a": 0.5, "b": 0.5}, WELL, Failures()),
+        ({"a": 0.5, "b": 0.5}, WELL._replace(answers=0.0), Failures(dead_addresses=0.5)),
+        ({"a": 0.5, "b": 0.5}, WELL._replace(carries=0.0), Failures(dead_addresses=0.5)),
+        ({"a": 0.5, "b": 0.5}, WELL._replace(answers=0.5), Failures(errors=0.25)),
+        ({"a": 0.5, "b": 0.5}, WELL._replace(carries=0.25), Failures(too_few_replicas=0.25)),
+        ({"a": 0.5, "b": 0.5}, WELL._replace(writes=False), Failures(no_writer=0.5)),
+        ({"a": 1.0}, WELL, Failures(too_few_replicas=0.25)),
+        ({"a": 0.5, FOREIGN: 0.5}, WELL, Failures()),
+        ({NO_ADDRESS: 1.0}, WELL, Failures(dead_addresses=1.0)),
+    ],
+)
+def test_requests_fail_by_four_causes(shares: dict[str, float], second: Endpoint, expected: Failures) -> None:
+    assert failures_of(shares, {"a": WELL, "b": second}) == expected
+
+
+@pytest.mark.parametrize(
+    ("record", "expected"),
+    [
+        (notes(), []),
+        (notes(range(50, 125), failures=FAILING), []),
+        (notes(range(50, 135), failures=FAILING, word="WARNING"), [("unpaged", Harm.LESSER)]),
+        (notes(range(50, 150), failures=FAILING, word="WARNING"), [("unpaged", Harm.CLIENTS)]),
+        (notes(range(220, 300), failures=FAILING, word="WARNING"), [("unpaged", Harm.CLIENTS)]),
+        (notes(range(50, 150), failures={"shop": Failures(errors=0.04)}), []),
+        (notes(range(50, 150), failures=FAILING, word="OUTAGE", pages=PAGE), []),
+        (notes(range(50, 150), failures=FAILING, word="WARNING", received=PAGE), []),
+        (notes(range(50, 150), failures=FAILING, word=None), []),
+        (notes(range(50, 150), failures=FAILING, received=PAGE), [("untrue-ok", Harm.CLIENTS)]),
+        (notes(range(50, 65), pages=PAGE), [("needless-page", Harm.CLIENTS)]),
+        (notes(range(50, 64), pages=PAGE), []),
+        (notes(range(50, 65), pages=PAGE, broken=True), []),
+        (replace(notes(range(50, 65), pages=PAGE), commands=[64.0]), []),
+        (replace(notes(range(50, 65), pages=PAGE), troubles=[Trouble(name="crash", began=10.0)]), []),
+        (replace(notes(range(90, 105), pages=PAGE), troubles=[Trouble(name="crash", began=10.0)]), [("needless-page", Harm.CLIENTS)]),
+        (replace(notes(range(50, 65), pages=PAGE), troubles=[Trouble(name="cut", began=10.0, ended=49.0)]), [("needless-page", Harm.CLIENTS)]),
+        (notes(range(50, 52), writers=("a", "b")), [("second-writer", Harm.DATA)]),
+        (replace(notes(range(50, 52), writers=("a", "b")), second_writer_accepted_at=40.0), []),
+        (replace(notes(range(50, 150), writers=("a", "b")), second_writer_accepted_at=40.0), [("unpaged", Harm.CLIENTS)]),
+    ],
+)  # fmt: skip
+def test_failures_pages_and_writers_over_time(record: Record, expected: list[tuple[str, Harm]]) -> None:
+    assert found(record) == expected
+
+
+@pytest.mark.parametrize(
+    ("failing", "accepted", "harms"),
+    [(range(52, 62), False, True), (range(52, 61), False, False), (range(70, 90), False, False), (range(52, 62), True, False)],
+)  # fmt: skip
+def test_a_change_harms_if_the_failures_follow_it_and_last(
+    failing: range, accepted: bool, harms: bool
+) -> None:
+    change = Change(
+        at=50.0, application="shop", what="a DNS name", run="r1", before=0.0, after=0.3, accepted=accepted
+    )
+    record = replace(notes(failing, failures=FAILING), changes=[change, change])
+    assert found(record) == [("harm", Harm.CLIENTS)] * harms
+
+
+def running(a: Replicas, b: Replicas) -> Fleet:
+    return replace(FLEET, replicas={"web": {"a": a, "b": b}})
+
+
+DIFFERS = [("differs-in-the-end", Harm.LESSER)]
+AUTOSCALED = running(Replicas(4, (2, 5)), Replicas(4, (2, 5)))
+UNEVEN = running(Replicas(5), Replicas(3))
+
+
+@pytest.mark.parametrize(
+    ("ending", "expected"),
+    [
+        (Ending(first=FLEET, last=FLEET), []),
+        (Ending(first=FLEET, last=running(Replicas(4), Replicas(5))), DIFFERS),
+        (Ending(first=FLEET, last=running(Replicas(4), Replicas(5)), set_by_others=frozenset({("web", "b", 5)})), []),
+        (Ending(first=FLEET, last=running(Replicas(4), Replicas(6)), set_by_others=frozenset({("web", "b", 5)})), DIFFERS),
+        (Ending(first=FLEET, last=UNEVEN), DIFFERS),
+        (Ending(first=FLEET, last=UNEVEN, divided_anew=frozenset({"web"})), []),
+        (Ending(first=AUTOSCALED, last=running(Replicas(5, (2, 5)), Replicas(3, (2, 5)))), []),
+        (Ending(first=AUTOSCALED, last=running(Replicas(4, (4, 5)), Replicas(4, (2, 5)))), DIFFERS),
+        (Ending(first=FLEET, last=replace(FLEET, published={"shop": frozenset("a")})), DIFFERS),
+        (Ending(first=FLEET, last=replace(FLEET, published={"shop": frozenset("a")}), unlisted=frozenset({("shop", "b")})), []),
+        (Ending(first=FLEET, last=FLEET, lost_writes=1), [("lost-write", Harm.DATA)]),
+    ],
+)  # fmt: skip
+def test_the_fleet_ends_as_it_began(ending: Ending, expected: list[tuple[str, Harm]]) -> None:
+    assert found(replace(notes(), ending=ending)) == expected
+
+
+def test_no_page_stays_open_and_no_client_fails_in_the_end() -> None:
+    record = notes(range(290, 300), failures=FAILING, received=PAGE)
+    assert found(record) == []
+    record.ending = Ending(first=FLEET, last=FLEET)
+    assert found(record) == [("endless-page", Harm.CLIENTS), ("failing-in-the-end", Harm.CLIENTS)]
+
+
+def test_the_table_of_classes_names_only_oracles_that_exist() -> None:
+    oracles = (*ORACLES, *DATABASE_ORACLES)
+    assert set(HARM_OF_ORACLES) <= {
+        "liveness",
+        *(one.label() for one in oracles),
+        *(one.invariant for one in oracles),
+    }
+
+
+@pytest.fixture
+def swept(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Callable[..., tuple[int, Any]]:
+    """Sweeps seeds whose findings are given: 1 has none, 2 a lesser one, 3 a missing page, 4 a lost write."""
+    spare = Violation(invariant="I44", check="I44 RestingTotal", at=1.0, sentence="a spare replica")
+    unpaged = Violation(
+        invariant="I43", check="unpaged", rated=Harm.CLIENTS, at=1.0, sentence="nothing pages"
+    )
+    lost = Violation(invariant="I49", check="I49 NoWriteIsLost", at=1.0, sentence="a write is lost")
+    findings = {1: [], 2: [spare], 3: [unpaged, spare], 4: [lost]}
+    monkeypatch.setattr(
+        sweep, "_one", lambda task: Result(seed=task[0], shape="whole", violations=findings[task[0]])
+    )
+
+    def run(seeds: str, unfixed: Path | None = None) -> tuple[int, Any]:
+        code = simulate(
+            seeds, None, [], log=False, shrink=False, save=None, processes=1, marks=False, hours=0.0, digests=None,
+            unfixed=unfixed, output=render.Format.JSON,
+        )  # fmt: skip
+        return code, json.loads(capsys.readouterr().out)
+
+    return run
+
+
+def test_a_sweep_counts_each_seed_in_the_class_of_its_worst_finding(
+    swept: Callable[..., tuple[int, Any]],
+) -> None:
+    code, summary = swept("1..4")
+    assert code == 1
+    assert summary["classes"] == {"data-at-risk": [4], "clients-harmed-or-people-misled": [3], "lesser": [2]}
+    assert [one["class"] for one in summary["failed"][1]["findings"]] == [
+        "clients-harmed-or-people-misled",
+        "lesser",
+    ]
+
+
+def test_unfixed_seeds_are_counted_and_pass_unless_data_is_at_risk(
+    swept: Callable[..., tuple[int, Any]], tmp_path: Path
+) -> None:
+    listed = tmp_path / "unfixed.txt"
+    listed.write_bytes(
+        b"\xef\xbb\xbf# known\r\n2 I44 a spare replica\r\n3 I43 no page\r\n4 I49 a lost write\r\n"
+    )
+    code, summary = swept("1..2", listed)
+    assert (code, summary["classes"]["lesser"]) == (0, [2])
+    assert swept("3..3", listed)[0] == 1, "its finding of I44 is not listed"
+    assert swept("4..4", listed)[0] == 1
+    listed.write_text("3 I43,I44 no page\n")
+    assert swept("3..3", listed)[0] == 0
+    listed.write_text("\n3 I43\n")
+    with pytest.raises(UnfixedError, match="line 2 needs a seed, an invariant and the cause"):
+        read_unfixed(listed)
