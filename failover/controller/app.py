@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 
+from failover.controller.baseline_keeper import COPY_EVERY_S, BaselineKeeper
 from failover.controller.decisions.attaching import WayBack
 from failover.controller.decisions.automation import AutomationLoop
 from failover.controller.decisions.deposed_writers import DeposedWriters
@@ -110,7 +111,7 @@ class Controller:
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = BlindnessWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = Comparison(context), Unserved(), Outlook(context)
-        self._service = ServiceRows(context)
+        self._service, self._baselines = ServiceRows(context), BaselineKeeper(context)
         self._deposed = DeposedWriters(context, self.runner.poke)
         self._schedules = SecondSchedules(context, self.runner.poke)
 
@@ -179,6 +180,7 @@ class Controller:
             answer = await self.commands.execute(route, request, caller)
             if route is api.RESUME:
                 await self.election.pass_newer_fence()
+                await self._baselines.read_unread()
             return answer
         finally:
             if self.acting and before != (context.journal.head, context.people_version):
@@ -248,6 +250,7 @@ class Controller:
         await self.runner.stop()
         await self._resolvers.stop()
         await self._objects.stop()
+        await self._baselines.stop()
         await self.context.leadership.give_up()
 
     async def load(self) -> None:
@@ -327,6 +330,8 @@ class Controller:
         if self._due("blindness", 1.0, now):
             outside = (*self.listener_causes(now.wall), *self.journal_heads.causes(), *self.inbox.causes(now))
             self._blindness.check(self.in_force.source.problems, outside)
+        if self._due("baselines", COPY_EVERY_S, now):
+            self._baselines.keep_up()
         if self._due("drift", DRIFT_EVERY_S, now):
             self._drift.check()
         timing = context.policy.fleet.timing

@@ -14,6 +14,7 @@ from failover.kube.apply.checks import check_object_rights
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import StatusReader, read_readiness
 from failover.kube.apply.removal import ObjectRemover
+from failover.kube.baselines import read_baselines, write_baselines
 from failover.kube.claims import Claims
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import Connection, Transport
@@ -375,6 +376,12 @@ class KubeCluster:
         """Write our epoch into the fence ConfigMap, upwards only. Raises FencedOff if it holds a higher one."""
         await self._identify(permit, change.cluster_uid)
         try:
+            await self._raise_fence(permit, change)
+        except Conflict:  # the copy of the baselines shares the ConfigMap, and must not delay a run
+            await self._raise_fence(permit, change)
+
+    async def _raise_fence(self, permit: Permit, change: RaiseFence) -> None:
+        try:
             current = await self._transport.get(FENCE_PATH)
         except NotFound:
             await self._create_fence(permit, change)
@@ -422,6 +429,12 @@ class KubeCluster:
                 f"{self.name}: namespace {FENCE_NAMESPACE} does not exist; apply `failover rbac --fence` there",
                 target=self.name,
             ) from None
+
+    async def read_baselines(self) -> str:
+        return await read_baselines(self.direct)
+
+    async def write_baselines(self, permit: Permit, cluster_uid: str, *, before: str, after: str) -> None:
+        await write_baselines(self.direct, permit, cluster_uid, before, after)
 
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         """A Kubernetes Event on the changed object. `kubectl describe` finds it by the object's UID."""

@@ -9,11 +9,13 @@ from enum import StrEnum
 from functools import cached_property
 from typing import ClassVar, TypeAlias
 
+from failover.model.baselines import WorkloadBaselines
 from failover.model.changes import EffectResult, Intent
 from failover.model.codec import later
 from failover.model.drills import DrillEntry
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, Epoch, IntentId, RunId, StepId
 from failover.model.plan import Plan
+from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, ServerAnswer, Verification
 from failover.model.replication import Handover
@@ -275,8 +277,24 @@ class MemberRejoined:
     sentence: str
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BaselinesRecovered:
+    """A restored journal has taken baseline replicas from the copy in `cluster`, which was written at `written_at`.
+
+    `at_baseline`: workloads that needed no record then, so what runs now is their baseline.
+    """
+
+    kind: ClassVar[str] = "baselines-recovered"
+    cluster: ClusterName
+    written_at: datetime
+    workloads: tuple[WorkloadBaselines, ...]
+    at_baseline: tuple[WorkloadRef, ...]
+    sentence: str
+
+
 Entry: TypeAlias = (
     RunEvent
+    | BaselinesRecovered
     | DrillEntry
     | MemberRejoined
     | RequestAnswered

@@ -212,6 +212,17 @@ class Cluster(Protocol):
         """Write the epoch into the fence ConfigMap, upwards only. FencedOff if it is higher already."""
         ...
 
+    async def read_baselines(self) -> str:
+        """The copy of the baselines in the fence ConfigMap, "" if there is none. Raises NotFound without the ConfigMap."""
+        ...
+
+    async def write_baselines(self, permit: Permit, cluster_uid: str, *, before: str, after: str) -> None:
+        """Replace that copy, and leave the epoch as it is.
+
+        Raises Conflict if the copy is no longer `before`, and FencedOff if the fence has a later epoch than the permit.
+        """
+        ...
+
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         """A Kubernetes Event on the touched object; best effort."""
         ...

@@ -14,6 +14,7 @@ import yaml
 from failover.kube.cluster import MERGE
 from failover.kube.fence import NEWER_EPOCH
 from failover.kube.rbac import manifest
+from failover.model.baselines import COPY_BYTES_MAX
 from failover.model.changes import CronJobChange, RaiseFence
 from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rejected
 from failover.model.ids import Epoch
@@ -196,6 +197,34 @@ async def test_the_fence_rises_only_and_refuses_an_older_epoch(place: Place) -> 
     assert (await place.least.scale(permit(top), change(state, 3, ""))).wanted == 3
 
 
+async def test_the_copy_of_the_baselines_shares_the_configmap_and_leaves_the_fence_alone(
+    place: Place,
+) -> None:
+    cluster, seen = place.least, await place.least.inventory([WEB])
+    top, first = (seen.fence_epoch or 0) + 10, await cluster.read_baselines()
+    await cluster.raise_fence(permit(top), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(top)))
+    largest = "x" * (COPY_BYTES_MAX + 1024)
+    await cluster.write_baselines(permit(top + 5), seen.uid, before=first, after=largest)
+    assert (await cluster.inventory([])).fence_epoch == top, "a later epoch's copy does not raise the fence"
+
+    await cluster.raise_fence(permit(top + 1), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(top + 1)))
+    with pytest.raises(FencedOff):
+        await cluster.write_baselines(permit(top), "", before=largest, after="of a former leader")
+    with pytest.raises(Conflict):
+        await cluster.write_baselines(permit(top + 1), "", before="another text", after="unread")
+    with pytest.raises(Conflict):
+        await cluster.write_baselines(permit(top + 1, good=False), "", before=largest, after="too late")
+    with pytest.raises(Rejected):
+        await cluster.write_baselines(permit(top + 1), "another-uid", before=largest, after="elsewhere")
+    assert await cluster.read_baselines() == largest
+
+    await fence_read(place)
+    state = await ready(cluster, 2)
+    with pytest.raises(FencedOff):
+        await cluster.scale(permit(top), change(state, 3, ""))
+    assert (await cluster.scale(permit(top + 1), change(state, 3, ""))).wanted == 3
+
+
 async def test_the_generated_rights_suffice_and_nothing_is_missing(place: Place) -> None:
     problems = await place.least.check_rights([WEB], fence=True)
     assert [item for item in problems if not item.warning] == []
@@ -372,6 +401,9 @@ async def test_applying_the_manifest_again_does_not_lower_the_fence(
     async for place in the_real_one(contract_plane, tmp_path):
         top = ((await place.least.inventory([])).fence_epoch or 0) + 3
         await place.least.raise_fence(permit(top), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(top)))
+        await place.least.write_baselines(
+            permit(top), "", before=await place.least.read_baselines(), after="copy"
+        )
         (fence,) = (
             item for item in yaml.safe_load_all(manifest(policy(), fence=True)) if item["kind"] == "ConfigMap"
         )
@@ -379,3 +411,4 @@ async def test_applying_the_manifest_again_does_not_lower_the_fence(
         status, _ = contract_plane.admin.request("PATCH", path, fence, content_type=MERGE)
         assert status == 200
         assert (await place.least.inventory([])).fence_epoch == top
+        assert await place.least.read_baselines() == "copy"

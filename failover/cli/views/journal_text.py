@@ -258,6 +258,7 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
     ),
     "run-closed": lambda row, event, step: f"{event['state']}: {event['sentence']}",
     "person-said": _said,
+    "baselines-recovered": lambda row, event, step: str(event["sentence"]),
     "member-rejoined": lambda row, event, step: str(event["sentence"]),
     "request-answered": lambda row, event, step: f"{event['verb']} was request {event['request']}",
     "leader-changed": lambda row, event, step: f"{event['holder']} acts with epoch {event['epoch']}",

@@ -13,6 +13,7 @@ from failover.controller.state.journal_state import JournalState
 from failover.controller.state.receipts import Receipts
 from failover.controller.state.run_history import Folded
 from failover.execution.drills.fold import DrillHistory
+from failover.execution.runs.baseline_copies import Recovered
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.model.codec import canonical_json, from_plain
 from failover.model.ids import ClusterName, RunId
@@ -40,6 +41,7 @@ class Checkpoint:
     clock: tuple[str, datetime | None]
     resting: tuple[RestingRecord, ...]
     folded_runs: frozenset[RunId]
+    recovered: tuple[Recovered, ...]
     owned: frozenset[OwnedName]
     receipts: tuple[tuple[RequestAnswered, datetime], ...]
     jobs: tuple[tuple[str, JournalEntry], ...]
@@ -71,6 +73,7 @@ def frozen(state: JournalState) -> Frozen:
         clock=state.clock,
         resting=tuple(one for some in state.folded.records.values() for one in some.values()),
         folded_runs=state.folded.runs,
+        recovered=state.folded.recovered,
         owned=state.owned,
         receipts=tuple(state.receipts.known.values()),
         jobs=tuple(state.jobs.items()),
@@ -127,7 +130,7 @@ def state_in(text: str) -> JournalState | None:
         marks=dict(rest.marks),
         clock=rest.clock,
         runs={run.id: run for run in runs},
-        folded=Folded(records=records, runs=rest.folded_runs),
+        folded=Folded(records=records, runs=rest.folded_runs, recovered=rest.recovered),
         owned=rest.owned,
         ledger=ObjectLedger(owned=owned, changed=set(owned)),
         receipts=Receipts({(one.actor, one.request): (one, at) for one, at in rest.receipts}),

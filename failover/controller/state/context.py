@@ -256,7 +256,9 @@ class Context:
 
     def apply_entries(self, entries: Iterable[JournalEntry]) -> None:
         """Folds further entries: our own as they are written, or those that were read."""
-        if self.journal.apply(entries):
+        folded, deploys = self.journal.folded, self.journal.apply(entries)
+        self._history = self._history if folded is self.journal.folded else None
+        if deploys:
             self._follow_deploys()
         self.journal.forget_old_runs(lambda: self.history)
         self.journal_changed.set()

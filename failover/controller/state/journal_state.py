@@ -17,6 +17,7 @@ from failover.model.drills import DRILLS
 from failover.model.dropped_names import RELEASE_VERB, without_released
 from failover.model.ids import RunId
 from failover.model.journal import (
+    BaselinesRecovered,
     ClockJumped,
     EffectRecorded,
     IntentRecorded,
@@ -95,6 +96,8 @@ class JournalState:
             self.jobs[event.schedule] = entry
         if entry.run == DRILLS:
             self.drills = self.drills.after(entry)
+        if isinstance(event, BaselinesRecovered):
+            self.folded = self.folded.recovering(event, self.runs)
         if isinstance(event, MemberRejoined):
             note_rejoined(self.writers, event)
         if isinstance(event, PersonSaid) and event.verb == RELEASE_VERB:

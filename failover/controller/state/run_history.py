@@ -7,6 +7,7 @@ from functools import cached_property
 from operator import is_
 
 from failover.execution.guards.open_losses import evacuated_regions
+from failover.execution.runs.baseline_copies import Recovered, after_recovery, recovered_by, with_recovered
 from failover.execution.runs.displaced import (
     RunSummary,
     displacements,
@@ -21,7 +22,7 @@ from failover.execution.runs.resting_records import fold_resting, in_force
 from failover.execution.runs.silent_deploys import Unfinished, fell_silent
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId
 from failover.model.inventory import ClusterInventory
-from failover.model.journal import Run
+from failover.model.journal import BaselinesRecovered, Run
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
 from failover.model.resting import RestingRecords
@@ -36,12 +37,30 @@ class Folded:
 
     records: RestingRecords = field(default_factory=dict)
     runs: frozenset[RunId] = frozenset()
+    recovered: tuple[Recovered, ...] = ()
+    """The workloads whose records a restored journal has taken from the clusters."""
 
     def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> "Folded":
         """With these runs too. `kept`: the runs that stay in memory."""
-        new = [run for run in oldest if run.id not in self.runs]
+        new = self.pending(oldest)
         records = fold_resting(new, self.records) if new else self.records
-        return Folded(records=records, runs=self.runs.union(run.id for run in oldest).intersection(kept))
+        runs = self.runs.union(run.id for run in oldest).intersection(kept)
+        return replace(self, records=records, runs=runs)
+
+    def pending(self, runs: Sequence[Run]) -> list[Run]:
+        """Those of these runs that the records do not include yet."""
+        overtaken = {name for one in self.recovered for name, _ in one.open_runs}
+        new = (run for run in runs if run.id not in self.runs)
+        return [after_recovery(run, self.recovered) if run.id in overtaken else run for run in new]
+
+    def recovering(self, event: BaselinesRecovered, runs: Mapping[RunId, Run]) -> "Folded":
+        """With all finished runs, and then the baselines from a cluster's copy."""
+        folded = self.after([run for run in runs.values() if run.state.final], runs)
+        notes = recovered_by(event, [run for run in runs.values() if not run.state.final])
+        latest = {one.workload: one for one in (*self.recovered, *notes)}
+        return replace(
+            folded, records=with_recovered(folded.records, event), recovered=tuple(latest.values())
+        )
 
 
 class RunHistory:
@@ -102,7 +121,7 @@ class RunHistory:
 
     @cached_property
     def _records(self) -> RestingRecords:
-        runs = [run for run in self.runs if run.id not in self._folded.runs]
+        runs = self._folded.pending(self.runs)
         first, records = self._settled or ((), self._folded.records)
         if len(first) > len(runs) or not all(map(is_, first, runs)):
             first, records = (), self._folded.records

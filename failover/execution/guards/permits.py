@@ -82,11 +82,23 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
     same = isinstance(change, RecordsChange) and all(one.before == one.after for one in change.change.changes)
     if not (same or isinstance(change, RaiseFence)):
         return refuse("off-plan", "only a fence is changed outside a run")
-    return next(_leadership(intent, situation), None) or Permit(
+    return next(_leadership(intent.epoch, situation), None) or Permit(
         intent=intent.id,
         epoch=intent.epoch,
         target=change.target,
         rules=intent.rules,
+        expires_mono=situation.acting_until,
+    )
+
+
+def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refusal:
+    """The permit to write a cluster's copy of the baselines. It has no intent, because the copy only repeats the journal."""
+    epoch = situation.epoch or Epoch(0)
+    return next(_leadership(epoch, situation), None) or Permit(
+        intent=IntentId("baselines"),
+        epoch=epoch,
+        target=cluster,
+        rules=("lease", "epoch", "journal", "doubt"),
         expires_mono=situation.acting_until,
     )
 
@@ -112,7 +124,7 @@ def grant_scratch(
 
 
 def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    yield from _leadership(intent, situation)
+    yield from _leadership(intent.epoch, situation)
     if is_automatic(run.actor):
         yield from automation_refusals(run, situation)
     else:
@@ -150,13 +162,13 @@ def _waits_for_no_verdict(run: Run, cluster: str) -> bool:
     return any(isinstance(one, DatabaseStep) or one.suspend for one in urgent)
 
 
-def _leadership(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
+def _leadership(epoch: Epoch, situation: GuardContext) -> Iterator[Refusal]:
     if situation.now.mono >= situation.acting_until:
         yield refuse("lease", "the lease has ended, or is about to")
-    if situation.epoch is None or intent.epoch != situation.epoch:
+    if situation.epoch is None or epoch != situation.epoch:
         yield refuse(
             "epoch",
-            f"the change was composed in epoch {intent.epoch}; the present epoch is {situation.epoch}",
+            f"the change was composed in epoch {epoch}; the present epoch is {situation.epoch}",
         )
     if not situation.journal_ok:
         yield refuse("journal", "the journal cannot be written")

@@ -148,6 +148,11 @@ class SimClusterPort(TwinCluster):
         await self._process.wait_while_frozen()
         await super().raise_fence(permit, change)
 
+    async def read_baselines(self) -> str:
+        text = await super().read_baselines()
+        await self._process.wait_while_frozen()
+        return text
+
     def _apply_fence(self, permit: Permit, change: RaiseFence) -> None:
         super()._apply_fence(permit, change)
         self._sim.note(

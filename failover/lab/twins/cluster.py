@@ -77,6 +77,7 @@ class ClusterWorld:
         self.faults = ClusterFaults()
         self.fence: int | None = None
         self.fence_installed = True
+        self.baselines = ""
         self.writes: list[tuple[str, str, int]] = []
         self.objects = TwinObjects(self)
 
@@ -424,6 +425,21 @@ class TwinCluster:
         del permit
         self._check_fence(int(change.epoch))
         self._world.fence = max(self._world.fence or 0, int(change.epoch))
+
+    async def read_baselines(self) -> str:
+        if self._world.faults.throttle:  # it stays for the inventories and changes that it is meant for
+            raise Throttled("too many requests", target=self.name, retry_after_s=1.0)
+        await self._reach()
+        return self._world.baselines
+
+    async def write_baselines(self, permit: Permit, cluster_uid: str, *, before: str, after: str) -> None:
+        await self.read_baselines()
+        self._about_to_send(permit, cluster_uid)
+        if (self._world.fence or 0) > permit.epoch:
+            raise FencedOff(f"the fence carries epoch {self._world.fence}", target=self.name)
+        if self._world.baselines != before:
+            raise Conflict("the ConfigMap has been modified", target=self.name)
+        self._world.baselines = after
 
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         del permit, change, message

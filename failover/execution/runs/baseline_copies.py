@@ -1,0 +1,165 @@
+"""Decides what a cluster's copy of the baselines holds, and what a restored journal takes from such copies."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+
+from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, ClusterBaseline, WorkloadBaselines
+from failover.model.codec import canonical_json
+from failover.model.ids import ClusterName, RunId, StepId
+from failover.model.journal import BaselinesRecovered, Run, StepProgress, StepState
+from failover.model.policy import Policy, WorkloadRef
+from failover.model.resting import RestingRecord, RestingRecords, RestingReplicas
+from failover.model.text import some
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recovered:
+    """A workload whose records came from the copy of `written_at`.
+
+    `open_runs`: the runs that were unfinished then, each with its steps that had already changed this workload. The copy includes those.
+    """
+
+    workload: WorkloadRef
+    written_at: datetime
+    open_runs: tuple[tuple[RunId, tuple[StepId, ...]], ...] = ()
+
+
+def baselines_of(records: Mapping[ClusterName, RestingRecord]) -> WorkloadBaselines:
+    """The records of one workload, as a copy holds them."""
+    last = records[max(records)]
+    clusters = {
+        name: ClusterBaseline(
+            replicas=one.resting.replicas,
+            set_to=one.set_to,
+            placement=one.resting.placement,
+            waived=one.resting.waived,
+            derived=one.resting.derived,
+            autoscaled=one.resting.autoscaled,
+            unread=one.resting.unread,
+            limits=one.limits,
+        )
+        for name, one in records.items()
+    }
+    return WorkloadBaselines(
+        application=last.resting.application, workload=last.resting.workload, run=last.run, clusters=clusters
+    )
+
+
+def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[ClusterName, RestingRecord]:
+    """The inverse of `baselines_of`. An inventory from before `written_at` may not show the changes that the copy includes."""
+    return {
+        name: RestingRecord(
+            resting=RestingReplicas(
+                application=baselines.application,
+                workload=baselines.workload,
+                cluster=name,
+                replicas=one.replicas,
+                placement=one.placement,
+                waived=one.waived,
+                derived=one.derived,
+                autoscaled=one.autoscaled,
+                unread=one.unread,
+            ),
+            run=baselines.run,
+            set_to=one.set_to,
+            limits=one.limits,
+            changed_at=written_at,
+        )
+        for name, one in baselines.clusters.items()
+    }
+
+
+def wanted_copies(
+    records: RestingRecords, policy: Policy, bytes_max: int = COPY_BYTES_MAX
+) -> dict[ClusterName, tuple[tuple[WorkloadBaselines, ...], int]]:
+    """By cluster: the workloads for its copy, and the number of those that do not fit. Earlier tiers come first.
+
+    A cluster learns only about workloads that the policy places there.
+    """
+    kept: dict[ClusterName, list[WorkloadBaselines]] = {one.name: [] for one in policy.fleet.clusters}
+    used, left_out = dict.fromkeys(kept, 0), dict.fromkeys(kept, 0)
+    for application in sorted(policy.applications, key=lambda one: one.tier) if records else ():
+        for workload in (one for one in application.workloads if records.get(one.ref)):
+            baselines = baselines_of(records[workload.ref])
+            size = len(canonical_json(baselines).encode()) + 1
+            for name in (rule.cluster for rule in workload.placement if rule.cluster in kept):
+                if used[name] + size > bytes_max:
+                    left_out[name] += 1
+                else:
+                    used[name] += size
+                    kept[name].append(baselines)
+    return {name: (tuple(listed), left_out[name]) for name, listed in kept.items()}
+
+
+def to_recover(
+    cluster: ClusterName,
+    copy: BaselineCopy,
+    policy: Policy,
+    runs: Iterable[Run],
+    recovered: Iterable[Recovered],
+) -> BaselinesRecovered | None:
+    """What a journal takes from a copy whose last entry it lacks; None if it knows better about every workload there.
+
+    The journal keeps a workload that one of its runs, or another copy, has recorded since this copy was written. It forgets one that
+    was at its baseline according to the copy, unless an unfinished run may still change it.
+    """
+    recording = {
+        (row.workload, run.opened_at, run.state.final) for run in runs for row in run.plan.resting or ()
+    }
+    newer = {ref for ref, opened_at, _ in recording if opened_at > copy.written_at}
+    newer |= {one.workload for one in recovered if one.written_at >= copy.written_at}
+    changing = {ref for ref, _, ended in recording if not ended}
+    listed = {(one.application, one.workload): one for one in copy.workloads if one.clusters}
+    taken, at_baseline = [], []
+    for application in policy.applications:
+        for ref in (one for one in application.workloads_at(cluster) if one not in newer):
+            if (found := listed.get((application.name, ref))) is not None:
+                taken.append(replace(found, workload=ref))  # the policy says how to scale a custom kind
+            elif not copy.left_out and ref not in changing:
+                at_baseline.append(ref)
+    if not taken and not at_baseline:
+        return None
+    source = f"the copy in {cluster} of {copy.written_at:%Y-%m-%d %H:%M:%S} UTC"
+    return BaselinesRecovered(
+        cluster=cluster,
+        written_at=copy.written_at,
+        workloads=tuple(taken),
+        at_baseline=tuple(at_baseline),
+        sentence=f"the baseline replicas of {some(str(one.workload) for one in taken)} are recovered from {source}"
+        if taken
+        else f"{some(map(str, at_baseline))} ran at the baseline replicas, according to {source}",
+    )
+
+
+def with_recovered(records: RestingRecords, event: BaselinesRecovered) -> RestingRecords:
+    """The records once the journal has taken these baselines."""
+    kept = {ref: rows for ref, rows in records.items() if ref not in event.at_baseline}
+    return kept | {one.workload: records_in(one, event.written_at) for one in event.workloads}
+
+
+def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[Recovered]:
+    """One note for each workload of the entry."""
+
+    def changed(run: Run, ref: WorkloadRef) -> tuple[StepId, ...]:
+        steps = (step.id for step in run.plan.scales if step.workload == ref)
+        return tuple(one for one in steps if run.steps[one].state in (StepState.EFFECTED, StepState.DONE))
+
+    return [
+        Recovered(
+            workload=ref,
+            written_at=event.written_at,
+            open_runs=tuple((run.id, changed(run, ref)) for run in open_runs),
+        )
+        for ref in (*(one.workload for one in event.workloads), *event.at_baseline)
+    ]
+
+
+def after_recovery(run: Run, recovered: Iterable[Recovered]) -> Run:
+    """The run for `fold_resting`, without the baselines and changes that a copy has replaced while the run was unfinished."""
+    replaced = {one.workload: steps for one in recovered for name, steps in one.open_runs if name == run.id}
+    if not replaced or run.plan.resting is None:
+        return run
+    rows = tuple(row for row in run.plan.resting if row.workload not in replaced)
+    unsent = {step: StepProgress(since=run.opened_at) for steps in replaced.values() for step in steps}
+    return replace(run, plan=replace(run.plan, resting=rows), steps=run.steps | unsent)

@@ -1,0 +1,73 @@
+"""The copy of the baseline replicas that each cluster keeps in its fence ConfigMap, and its text."""
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+
+from failover.model.codec import canonical_json, digest, from_newer, later, to_plain
+from failover.model.ids import ApplicationName, ClusterName, RunId
+from failover.model.policy import WorkloadRef
+from failover.model.resting import FormerLimits
+
+COPY_BYTES_MAX = 128 * 1024
+"""Room for the workloads of one copy. Kubernetes allows 1 MiB, but every inventory reads this ConfigMap for its epoch."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterBaseline:
+    """One workload in one cluster. `set_to`: the replicas that failover left there. The other fields are those of `RestingReplicas`."""
+
+    replicas: int
+    set_to: int
+    placement: str = later("")
+    waived: int = later(0)
+    derived: bool = later(False)
+    autoscaled: bool = later(False)
+    unread: bool = later(False)
+    limits: FormerLimits | None = later(None)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkloadBaselines:
+    """One workload in all its clusters, so that the baseline of a lost cluster survives in the others. `run` recorded them."""
+
+    application: ApplicationName
+    workload: WorkloadRef
+    run: RunId
+    clusters: Mapping[ClusterName, ClusterBaseline]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BaselineCopy:
+    """The workloads of one cluster that were not at their baseline at `written_at`.
+
+    `head`, `mark`: the number and mark of the writer's last journal entry. A journal without that entry was restored or replaced.
+    `left_out`: how many workloads did not fit. If none, a workload that the copy does not list was at its baseline.
+    """
+
+    fleet: str
+    written_at: datetime
+    head: int
+    mark: str
+    workloads: tuple[WorkloadBaselines, ...]
+    left_out: int = later(0)
+
+
+def text_of_copy(copy: BaselineCopy) -> str:
+    """JSON with a checksum, by which a reader notices an edit."""
+    plain = to_plain(copy)
+    return canonical_json(plain | {"checksum": digest(plain)[:16]})
+
+
+def copy_in(text: str) -> BaselineCopy | None:
+    """None for a text that is empty, damaged or edited. Skips fields that a later release has added."""
+    try:
+        plain = json.loads(text)
+        if not isinstance(plain, dict) or plain.pop("checksum", None) != digest(plain)[:16]:
+            return None
+        copy: BaselineCopy = from_newer(BaselineCopy, plain)
+    except (ValueError, TypeError, RecursionError):
+        return None
+    rows = (row for one in copy.workloads for row in one.clusters.values())
+    return copy if all(min(row.replicas, row.set_to, row.waived) >= 0 for row in rows) else None
