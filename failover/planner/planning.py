@@ -40,6 +40,7 @@ from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
 from failover.planner.steps.split import within_share
 from failover.planner.target.recording import resting_rows
+from failover.planner.target.stranded_writers import stranded_writers
 from failover.planner.targets import target_refusal, target_refusals
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together
@@ -220,6 +221,10 @@ def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
         if (not fleet.request.applications or application.name in fleet.request.applications)
         and (found := tuple(item for item in displacements if application.name in _applications_of(item)))
     }
+    for application in fleet.policy.applications:
+        asked = not fleet.request.applications or application.name in fleet.request.applications
+        if asked and any(name in fleet.sources for _, name in stranded_writers(fleet, application)):
+            concerned.setdefault(application.name, (application, ()))
     returning = [one for one in fleet.decisions.values() if one.asked]
     for name in (one.name for decision in returning for one in decision.situation.beside):
         concerned.setdefault(name, (fleet.policy.application(name), ()))

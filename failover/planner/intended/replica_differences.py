@@ -13,6 +13,7 @@ from failover.planner.intended.difference import Difference
 from failover.planner.needs import clients_in, need_of
 from failover.planner.service import service
 from failover.planner.target.changes import changes_of
+from failover.planner.target.stranded_writers import stranded_writers
 from failover.planner.target.target import Target, Targets
 from failover.planner.target.whole import torn_now
 from failover.planner.together.torn import torn_sentence
@@ -82,6 +83,15 @@ def of_replicas(fleet: FleetView, application: Application, targets: Targets) ->
                 code=found[0], subject=str(ref), application=name, sentence=found[1], command=sync
             )
     yield from _barred(fleet, application, targets)
+    for ref, cluster in stranded_writers(fleet, application):
+        if targets[ref].counted:
+            yield Difference(
+                code="misplaced-replicas",
+                subject=str(ref),
+                application=name,
+                sentence=f"the single writer {ref} does not run in {cluster}, where it has its baseline",
+                command=f"failover failback cluster/{cluster}",
+            )
     if torn:
         command = f"failover deploy {name}" if application.predates_together else sync
         sentence = torn_sentence(application, torn)
