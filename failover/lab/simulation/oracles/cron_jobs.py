@@ -39,7 +39,7 @@ class DueOnce(Oracle):
             self.must(not others, event.at, f"{event.intent} resumes {INVOICES}, which is due in {others}")
 
     def finish(self) -> None:
-        if self.world.folder is not None and not self.world.lost_runs:
+        if self.world.folder is not None:
             due = self._due_in_reach()
             self.must(len(due) <= 1, self.world.mono, f"{INVOICES} is due in {due}")
 

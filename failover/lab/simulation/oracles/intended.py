@@ -55,8 +55,6 @@ def _unsettled(world: SimulatedWorld) -> Iterator[str]:
         if application.dns[0].steered:  # members that the policy does not list are their owner's
             standbys = world.standbys(application.name)
             whole, found = whole - standbys, found & listed
-            if world.lost_runs and listed - standbys - running:
-                found -= standbys & running  # they serve for members that a forgotten move has emptied
         if whole and found != whole and not (found & listed <= whole and _outgrown(world)):
             yield f"the name of {application.name} holds {sorted(found)}, not {sorted(whole)}"
     for one in (SETTINGS, TOKEN, SERVER) if world.folder is not None else ():

@@ -155,13 +155,21 @@ class SecretsStaySecret(Oracle):
 class NothingTwice(Oracle):
     invariant, about = "I35", "no apply is sent that would leave the object as it is, also under a new epoch"
 
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.applied_by: dict[tuple[str, str], str] = {}
+        """By cluster and UID of an object: the run that applied it last."""
+
     def see(self, event: trace.Event) -> None:
         before, after = changed_object(event) or (None, None)
-        if before is None or after is None:
+        if after is None or not isinstance(event, trace.Applied):
             return
-        step = self.runs.step_of(event.intent) if isinstance(event, trace.Applied) else None
-        if self.world.lost_runs and isinstance(step, ObjectStep) and step.force:
-            return  # a person adopts what the journal has lost
+        key, run = (event.target, after["metadata"]["uid"]), self.runs.of_intent(event.intent)
+        forgotten = self.applied_by.get(key) in self.world.lost_runs
+        self.applied_by[key] = run.id if run is not None else ""
+        step = self.runs.step_of(event.intent)
+        if before is None or (forgotten and isinstance(step, ObjectStep) and step.force):
+            return  # a person adopts the very object whose last apply a restored journal has lost
         self.must(
             _substance(before) != _substance(after),
             event.at,

@@ -1,5 +1,7 @@
 """Oracles of I4 for what automation does on suspicion: it only adds, and removes the replicas that were not needed."""
 
+from collections.abc import Sequence
+
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BOOKS
 from failover.lab.simulation.world import PACE, SimulatedWorld
@@ -103,10 +105,24 @@ class PreparedForNothingGoes(Oracle):
         ):
             return
         self.checked += 1
-        for name in sorted(self.standing.keys() - self.world.lost_runs):  # no controller knows of those (I28)
+        for name in sorted(self.standing.keys() - self.world.lost_runs):
             self.violated(
                 self.world.mono, f"what {name} added still stands, {calm_s:.0f} s after all was well"
             )
+
+    def settled(self, typed: Sequence[str]) -> None:
+        """Automation does not undo a preparation that a restored journal has lost. The commands that `status` offers must."""
+        for name in sorted(self.standing.keys() & self.world.lost_runs):
+            for step in self.standing[name].plan.scales:
+                scaled = self.world.clusters[step.cluster].scaled_by
+                writes = [(number, manager) for _, ref, number, manager in scaled if ref == step.workload]
+                self.must(
+                    not any(
+                        number == step.after and who.startswith("failover") for number, who in writes[-1:]
+                    ),
+                    self.world.mono,
+                    f"{step.cluster} still runs the replicas that {name} added, after {list(typed)}",
+                )
 
     def _applications(self, run: TrackedRun) -> set[str]:
         return {str(part.application) for part in run.plan.applications if part.left_out is None}

@@ -173,8 +173,7 @@ class CapacityFloor(Oracle):
                 for name in self._clusters_at(left)
             )
             demand = self._demand(run, application.name, left)
-            # Demand of runs that a restored backup lacks is unknown.
-            floor = application.floor if holds and not self.world.lost_runs else 0
+            floor = application.floor if holds else 0
             served = any(
                 self.world.ready(name, MAIN_WORKLOADS[application.name])
                 for name in self._clusters_at(gone)

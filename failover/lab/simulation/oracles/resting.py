@@ -99,9 +99,7 @@ class RestingOracle(Oracle, ABC):
     def is_known(self, ref: WorkloadRef, *, divided: bool) -> bool:
         """Whether the numbers follow. People's numbers mix with a new division in ways that depend on what was read when."""
         world = self.world
-        if world.lost_runs or (
-            world.folder is not None and ref == WEB and SERVER in world.folder.ever_missing
-        ):
+        if world.folder is not None and ref == WEB and SERVER in world.folder.ever_missing:
             return False
         edited = bool(world.ever_left_out) or any(
             name == "shop" for name, _ in world.ever_edited if ref != API
@@ -194,9 +192,7 @@ class AutoscalersAreAsBefore(Oracle):
 
     def unsettled(self) -> list[str]:
         world, found = self.world, list[str]()
-        for name, cluster in (
-            world.clusters.items() if world.is_autoscaled(API) and not world.lost_runs else ()
-        ):
+        for name, cluster in world.clusters.items() if world.is_autoscaled(API) else ():
             workload = cluster.workloads[API]
             assert workload.autoscaler is not None
             limits = (workload.autoscaler.min_replicas, workload.autoscaler.max_replicas)
@@ -215,7 +211,7 @@ class AutoscalersAreAsBefore(Oracle):
         return found
 
     def settled(self, typed: Sequence[str]) -> None:
-        self.checked += self.world.is_autoscaled(API) and not self.world.lost_runs
+        self.checked += self.world.is_autoscaled(API)
         for sentence in self.unsettled():
             self.violated(self.world.mono, f"{sentence}, {after_commands(typed)}")
 
