@@ -101,9 +101,8 @@ def test_the_baseline_of_a_lost_cluster_survives_the_journal_in_the_other_cluste
         await fleet.crash()
         fleet.boot()
         fleet.revive_cluster("north-1")
-        await fleet.until(lambda: "failover sync shop" in offered(fleet), seconds=180, step=1.0)
-        await fleet.clock.sleep(60)
-        await carry_out(fleet, kind="sync", applications=["shop"])
+        await fleet.clock.sleep(70)
+        await carry_out(fleet, kind="failback", domain="region/north")
         assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([6, 6, 6], 3)
         assert recoveries(fleet) == 1
         await fleet.until(lambda: copied(fleet, "west-1") == {} and not offered(fleet), seconds=30, step=1.0)
