@@ -41,7 +41,7 @@ CONSEQUENCES = frozenset(
     }
 )
 """They follow from any incident, although they name no place in it."""
-CLIENTS_FAIL = "clients-fail"
+CLIENTS_FAIL, NO_REPLICAS = "clients-fail", "no-replicas"
 EXPLAIN_FAILING_CLIENTS = frozenset(
     {
         "loss",
@@ -139,12 +139,39 @@ def topics_of(
         if one.code in NEEDS and one.key not in holding and one.regions
         if incidents.issuperset(one.regions) and lost.isdisjoint(one.regions)
     ]
+    others = _until_replicas_are_back(status, others, opened)
     keys = {one.key for one in opened}
     topics = (*found, *_bounded(others, keys), *_news_of_drills(status))
     return [
         _with_offers(status, one) if one.begins_after_s is not None or one.key in keys else one
         for one in topics
     ]
+
+
+def _until_replicas_are_back(status: Status, topics: list[Topic], opened: Collection[Topic]) -> list[Topic]:
+    """An open `no-replicas` page lasts until every published cluster has a ready replica again.
+
+    Clusters start their pods one after the other. Those that are still empty belong to that page, and send none of their own.
+    """
+    paged = {one.subject: one for one in opened if (one.code, one.severity) == (NO_REPLICAS, Severity.PAGE)}
+    lost = {one["name"] for one in status["clusters"] if not one["serves"]}
+    empty = [one for one in status.get("differences", ()) if set(one["failing"]) - lost]
+    joining = [one for one in empty if one["application"] in paged]
+    if not joining:
+        return topics
+    of_others = {name for one in empty if one["application"] not in paged for name in one["failing"]}
+    quiet = {name for one in joining for name in one["failing"]} - of_others - lost
+    found = {
+        one.key: replace(one, begins_after_s=None)
+        if one.code == "dead-address" and one.subject in quiet
+        else one
+        for one in topics
+    }
+    for one in joining:
+        page = paged[one["application"]]
+        details = (WANING, one_line(f"{one['sentence']}.", SENTENCE_MAX))
+        found.setdefault(page.key, replace(page, details=details, commands=(one["command"],)))
+    return list(found.values())
 
 
 def _with_offers(status: Status, topic: Topic) -> Topic:

@@ -75,6 +75,28 @@ def test_a_name_without_any_replica_pages_once_until_replicas_are_back(autoscale
     run_virtual(story())
 
 
+def test_clusters_whose_pods_start_later_keep_that_page_open_and_send_no_other() -> None:
+    async def story() -> None:
+        fleet = await a_told_fleet()
+        scale_everywhere(fleet, WEB, 0)
+        await fleet.until(lambda: fleet.receivers.open, seconds=75)
+        for name in CLUSTERS[1:]:
+            fleet.clusters[name].faults.never_ready = True
+        scale_everywhere(fleet, WEB, 6)
+        await fleet.until(lambda: told(fleet)[1].get("dead-address") == "page", seconds=75)
+        await fleet.clock.sleep(60)
+        assert [key.split("/", 2)[2] for name, key in fleet.receivers.open if name == PAGER.name] == [
+            "no-replicas/shop"
+        ]
+        for world in fleet.clusters.values():
+            world.faults.never_ready = False
+        await fleet.until(lambda: not fleet.receivers.open, seconds=120)
+        assert fleet.receivers.pages(PAGER.name) == ["no-replicas/shop"]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
 @pytest.mark.parametrize("autoscaler", [False, True])
 def test_the_offered_deploy_restores_an_application_that_was_scaled_to_zero(autoscaler: bool) -> None:
     async def story() -> None:
