@@ -68,12 +68,22 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
         yield Condition.of(
             one["code"],
             one["subject"],
+            severity=WARN if one["code"] == "member-on" and _only_awaits_failback(status, one) else DEFAULT,
             sentence=f"{one['sentence']}.{more}",
             since=one["since"],
             commands=(one["command"],),
             shown=DEFAULT if number <= DIFFERENCES_SHOWN else Shown.NOWHERE,
             summary=_FIRST_CLAUSE_ENDS.split(one["sentence"])[0],
         )
+
+
+def _only_awaits_failback(status: Status, difference: Difference) -> bool:
+    """Whether all clusters that the application has left serve again. Nobody may expect that of a drained one."""
+    serving = {one["name"] for one in status["clusters"] if one["serves"]}
+    moves = [one for one in status.get("moves", ()) if difference["application"] in one["applications"]]
+    return bool(moves) and all(
+        one["run_kind"] != "drain" and serving.issuperset(one["clusters"]) for one in moves
+    )
 
 
 def _paging_when_lasting(status: Status, difference: Difference) -> Condition:

@@ -198,7 +198,7 @@ def test_automation_leaves_a_member_on_that_serves_while_the_others_lack_the_flo
         await fleet.clock.sleep(20)
         fleet.zone.set_routing(NAME, weighted(50, 30, 20))
         await fleet.clock.sleep(60)
-        assert (fleet.weights, told(fleet)[1]["member-on"]) == ((50, 30, 20), "page")
+        assert (fleet.weights, told(fleet)[1]["member-on"]) == ((50, 30, 20), "warn")
         fleet.clusters["south-1"].set_nodes(3)
         await fleet.until(lambda: fleet.weights == (0, 30, 20), seconds=60, step=1)
         await fleet.stop()
