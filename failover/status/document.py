@@ -179,6 +179,7 @@ class Cluster(TypedDict):
     unread: NotRequired[list[str]]
     not_returned: NotRequired[list[NotReturned]]
     unserved_since: NotRequired[str | None]
+    never_answered: NotRequired[bool]
     confirm_s: NotRequired[float]
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from failover.model.text import capitalised, some, without_name
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import Alert, Cluster, Status
-from failover.status.outages import Outage, reachable
+from failover.status.outages import Outage, failed_before_takeover, reachable
 from failover.status.slow_clusters import badly_served
 from failover.status.table import TABLE, kind_of
 from failover.status.times import ago, inspected_at, is_current, seconds_of
@@ -89,9 +89,7 @@ def of_unjudged(status: Status) -> Iterator[Condition]:
             lasting = seconds_of(status["at"]) - seconds_of(since or status["at"]) >= NOT_JUDGED_S
             unseen = [item for item in unclear if not item.get("reached")]
             # A warm-up that begins again must not put the page off.
-            lasting |= any(
-                item.get("unserved_since") and _unknown_for_s(status, item) >= NOT_JUDGED_S for item in unseen
-            )
+            lasting |= any(item.get("unserved_since") and _is_overdue(status, item) for item in unseen)
             yield Condition.of(
                 "not-judged",
                 severity=DEFAULT if lasting and unseen else WARN,
@@ -105,7 +103,7 @@ def of_unjudged(status: Status) -> Iterator[Condition]:
         here = [item for item in unclear if item["region"] == region]
         names, lasting = (
             ", ".join(item["name"] for item in here),
-            any(_unknown_for_s(status, item) >= NOT_JUDGED_S for item in here),
+            any(_is_overdue(status, item) for item in here),
         )
         if any(item["verdict"] == "PATH_PROBLEM" for item in here):
             what = f"Vantages disagree about {names}, so automation leaves region {region} alone"
@@ -129,6 +127,10 @@ def _starts_for_the_first_time(status: Status) -> bool:
     epoch, warm = status["leader"].get("epoch"), status["warm_up"]
     before = status["leader"].get("journal_head") if epoch is None else epoch > 1
     return warm is not None and warm["cause"] in FIRST_CAUSES and not before
+
+
+def _is_overdue(status: Status, cluster: Cluster) -> bool:
+    return _unknown_for_s(status, cluster) >= NOT_JUDGED_S or failed_before_takeover(status, cluster)
 
 
 def _unknown_for_s(status: Status, cluster: Cluster) -> float:

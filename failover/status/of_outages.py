@@ -12,6 +12,7 @@ from failover.status.outages import (
     NO_RUN_YET,
     OPEN,
     Outage,
+    failed_before_takeover,
     how_it_ended,
     names_wait,
     refusals_of,
@@ -58,6 +59,7 @@ def _is_overdue(status: Status, outage: Outage) -> bool:
     return bool(outage.published and not outage.application) and any(
         seconds_of(status["at"]) - seconds_of(since) >= one.get("confirm_s", 0.0) + OVERDUE_S
         or seconds_of(one["since"]) - seconds_of(since) >= OVERDUE_S  # it has paged as `not-judged`
+        or failed_before_takeover(status, one)
         for one in status["clusters"]
         if one["name"] in outage.clusters and (since := one.get("unserved_since"))
     )

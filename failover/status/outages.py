@@ -46,6 +46,19 @@ def domains_of(cluster: Cluster) -> list[str]:
     ]
 
 
+def failed_before_takeover(status: Status, cluster: Cluster) -> bool:
+    """Whether a cluster with clients has never answered this controller, which has followed another one.
+
+    Controllers that die one after the other would each begin to wait anew, so such a failure pages without a wait.
+    """
+    places = (place for one in status["applications"] for place in one["clusters"])
+    return (
+        bool(cluster.get("never_answered"))
+        and (status["leader"].get("epoch") or 0) > 1
+        and any(place["cluster"] == cluster["name"] and place.get("published") for place in places)
+    )
+
+
 def reachable(cluster: Cluster) -> bool:
     """Whether clients and probes have an address to go to."""
     return cluster.get("reachable", True)

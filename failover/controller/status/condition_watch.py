@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 
 from failover.controller.state.context import Context
+from failover.controller.status.unserved import has_never_answered
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
@@ -55,6 +56,7 @@ class ConditionWatch:
         return (
             context.leadership.acting(context.now()),
             [(one.subject, one.confirmed) for one in judgement.verdicts if one.kind.no_longer_serves],
+            [one.subject for one in judgement.verdicts if has_never_answered(one)],
             [(one.code, one.subject) for one in judgement.alerts if one.page],
             [(run.id, run.state) for run in context.open_runs()],
             (context.doubt, context.journal_trouble, context.disk_full, context.notices.added),

@@ -18,7 +18,7 @@ from failover.controller.status.prepared import preparation_rows, without_prepar
 from failover.controller.status.published import published_clusters, used_again
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import run_row
-from failover.controller.status.unserved import Unserved, is_reached
+from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
 from failover.controller.status.zone_rows import zone_rows
 from failover.controller.watches.debts import debts, owed_row
@@ -197,6 +197,7 @@ def _cluster(
         "witness": name in policy.fleet.witnesses,
         "confirm_s": verdict.confirm_needed_s if verdict else 0.0,
         "reached": verdict is not None and is_reached(verdict, policy.fleet.timing, now),
+        "never_answered": verdict is not None and has_never_answered(verdict),
         "serves": serves,
         "replicas_ready": ready if serves or ready is None else 0,
         "replicas_last_seen": ready,

@@ -20,6 +20,11 @@ def is_reached(verdict: Verdict, timing: Timing, now: Now) -> bool:
     return verdict.reached or (answered and not fails)
 
 
+def has_never_answered(verdict: Verdict) -> bool:
+    """Whether the cluster has failed ever since this controller started. Nobody knows for how long it had failed before."""
+    return verdict.last_success_mono is None and _is_voted_down(verdict)
+
+
 def _is_voted_down(verdict: Verdict) -> bool:
     return any(one.vote is Vote.DOWN for one in verdict.data.votes)
 
