@@ -38,7 +38,7 @@ class SimClient:
             outcome, latency_s = world.run_probe(self._vantage, sent)
         if outcome is Outcome.OK:
             outcome = Outcome(world.paths.top(("clients", application, cluster), Outcome.OK))
-        main = MAIN_WORKLOADS.get(application) if application and cluster and definition.inferred else None
+        main = MAIN_WORKLOADS.get(application) if application and cluster else None
         if outcome is Outcome.OK and main is not None and not world.ready(cluster, main):
             outcome = Outcome.SERVER_ERROR
         reported = world.reported_outcome(self._vantage, definition, outcome)
