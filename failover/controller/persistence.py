@@ -136,6 +136,7 @@ class StatePersistence:
             self._is_due("status", now, pace.status_every_s)
             or self._is_due("rest", now, pace.save_every_s)
             or self._holds(now) != self._held
+            or context.demand.usual.has_new_workloads
             or context.doubt != context.operator_state.doubt
             or context.observed.identities != self._identities
         )
@@ -183,6 +184,8 @@ class StatePersistence:
                 await self._save_inventories(now)
                 await self._save_ledger()
                 self._took_s["rest"] = context.now().mono - now.mono
+            elif context.demand.usual.has_new_workloads:
+                await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
         except (StoreError, Conflict) as error:
             context.note_store_error(error)
 

@@ -119,6 +119,10 @@ class Snapshot:
     """Names that we have written."""
     hosting: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     """Clusters that hold workloads which failover has created for an application. Only the comparison of `status` gets them."""
+    usual: Mapping[tuple[ApplicationName, WorkloadRef], Mapping[ClusterName, int]] = field(
+        default_factory=dict
+    )
+    """The replicas that served each workload's clients when the fleet was last in order. Only that comparison gets them, too."""
     reserved: tuple[Reservation, ...] = ()
     """Room that unfinished runs will use."""
     windows: tuple[tuple[ApplicationName, str], ...] = ()

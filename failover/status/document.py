@@ -255,6 +255,7 @@ class Intended(TypedDict):
     own: dict[str, int]
     target: NotRequired[dict[str, int]]
     starved: NotRequired[list[Starved]]
+    rebalancing_helps: NotRequired[bool]
     lopsided: NotRequired[list[Starved]]
     names: list[IntendedName]
 

@@ -9,7 +9,7 @@ from failover.model.owned_names import moved_by_others
 from failover.model.schedule import CHECKS
 from failover.model.text import counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
-from failover.status.document import Difference, Schedule, Status
+from failover.status.document import Application, Difference, Schedule, Starved, Status
 from failover.status.outages import OPEN, Outage
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
@@ -27,7 +27,7 @@ _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z
 """A DNS name ends with a dot too."""
 
 
-MENDED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas")
+MENDED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas", "name-lacks")
 
 
 def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
@@ -179,20 +179,7 @@ def of_replicas(status: Status) -> Iterator[Condition]:
             )
         intended = item.get("intended")
         if starved := intended.get("starved") if intended else None:
-            places = ", ".join(f"{one['cluster']} ({one['ready']} of {one['needed']})" for one in starved)
-            mended = any(
-                one["application"] == name and one["code"] in MENDED_BY_SYNC
-                for one in status.get("differences", ())
-            )
-            uneven = Condition.of(
-                "uneven",
-                name,
-                severity=PAGE if any(one["stuck"] for one in starved) and not running else DEFAULT,
-                commands=(f"failover {'sync' if mended else 'explain'} {name}",),
-                places=places,
-            )
-            advice = "" if mended else " Find out why others there are not ready, or make room there:"
-            yield replace(uneven, sentence=f"{uneven.summary}.{advice}")
+            yield _too_few_for_their_clients(status, item, starved, running=running)
         elif (lopsided := intended.get("lopsided") if intended else None) and not running:
             places = ", ".join(f"{one['cluster']} ({one['ready']} of {one['needed']})" for one in lopsided)
             yield Condition.of(
@@ -209,6 +196,34 @@ def of_replicas(status: Status) -> Iterator[Condition]:
             yield Condition.of("cannot-start", f"{name}/{number}", sentence=text)
     for row in status.get("owed", ()):
         yield Condition.of("owed", f"{row['application']}@{row['cluster']}", sentence=row["sentence"])
+
+
+def _too_few_for_their_clients(
+    status: Status, item: Application, starved: list[Starved], *, running: bool
+) -> Condition:
+    """It offers a `sync` or a rebalancing only if that would change something."""
+    name, intended = item["name"], item.get("intended")
+    sync = f"failover sync {name}"
+    if any(one["command"] == sync and one["code"] in MENDED_BY_SYNC for one in status.get("differences", ())):
+        advice, command = "", sync
+    elif intended and intended.get("rebalancing_helps") and not running:
+        advice, command = (
+            " Scale it up there, or divide its replicas by the placement:",
+            f"failover rebalance --application {name}",
+        )
+    else:
+        advice, command = (
+            " Find out why others there are not ready, or make room there:",
+            f"failover explain {name}",
+        )
+    uneven = Condition.of(
+        "uneven",
+        name,
+        severity=PAGE if any(one["stuck"] for one in starved) and not running else DEFAULT,
+        commands=(command,),
+        places=", ".join(f"{one['cluster']} ({one['ready']} of {one['needed']})" for one in starved),
+    )
+    return replace(uneven, sentence=f"{uneven.summary}.{advice}")
 
 
 def _failed_back_since(status: Status, at: str | None) -> bool:

@@ -3,9 +3,11 @@
 from dataclasses import replace
 from datetime import timedelta
 
+import pytest
+
 from failover.controller.state.demand import DemandTracker, OpenMoves
 from failover.model.ids import ClusterName
-from failover.model.inventory import ClusterInventory, WorkloadState
+from failover.model.inventory import ClusterInventory, WaitCause, WaitingReplicas, WorkloadState
 from failover.model.policy import PlacementRule, Policy, Workload, WorkloadRef
 from failover.model.resting import RestingRecord, RestingReplicas
 from failover.model.time import EPOCH_START, Now
@@ -102,3 +104,38 @@ def test_a_cluster_that_was_looked_at_again_counts_with_its_new_replicas_only() 
     for one in (tracker, fresh):
         one.note(both, inventories, moved, replace(NOW, wall=EPOCH_START + timedelta(hours=25)))
     assert tracker.dump() == fresh.dump()
+
+
+def test_a_cluster_that_was_lost_outside_the_placement_and_never_read_there_is_still_demand() -> None:
+    shop, tracker = policy(), DemandTracker()
+    inventories = four_ready_in_each_cluster(shop, WEB)
+    tracker.note(shop, inventories, NOTHING_MOVED, NOW)
+    inventories["north-1"] = replace(inventories["north-1"], workloads=())
+    records = {
+        name: RestingRecord(
+            resting=RestingReplicas(application="shop", workload=WEB, cluster=name, replicas=4),
+            run="run-1",
+            set_to=4,
+        )
+        for name in ("south-1", "west-1")
+    }
+    moved = OpenMoves(away=frozenset({("north-1", "shop")}), records={WEB: records})
+    assert tracker.demands(shop, inventories, moved, NOW)[0].replicas == 12
+
+
+@pytest.mark.parametrize(
+    ("cause", "silent_s", "demand"),
+    [(WaitCause.STARTING, 60, 12), (WaitCause.STARTING, 5, 8), (WaitCause.FAILING, 60, 8)],
+)
+def test_replicas_that_were_starting_when_their_cluster_fell_silent_are_demand(
+    cause: WaitCause, silent_s: float, demand: int
+) -> None:
+    shop, tracker = policy(), DemandTracker()
+    inventories = four_ready_in_each_cluster(shop, WEB)
+    waiting = (WaitingReplicas(replicas=4, cause=cause, since_mono=0.0),)
+    state = WorkloadState(ref=WEB, exists=True, wanted=4, ready=0, waiting=waiting)
+    inventories["north-1"] = replace(
+        inventories["north-1"], workloads=(state,), taken_mono=NOW.mono - silent_s
+    )
+    tracker.note(shop, inventories, NOTHING_MOVED, NOW)
+    assert tracker.demands(shop, inventories, NOTHING_MOVED, NOW)[0].replicas == demand

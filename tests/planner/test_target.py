@@ -209,3 +209,22 @@ def test_shedding_leaves_a_replica_where_a_name_sends_clients() -> None:
     assert short.sentence.startswith("blog has 3 of 9 replicas")
     stage.lose(EAST)
     assert (running(stage)[WEST], running(stage, "blog")[WEST]) == (5, 1)
+
+
+def test_an_edit_of_the_weights_during_a_move_gives_no_cluster_more_than_fits() -> None:
+    stage = Stage([App((Part("web", 12),))], room={EAST: 4, NORTH: 100, WEST: 100}).start()
+    stage.lose(EAST)
+    edited(stage, rules=(PlacementRule(cluster=EAST, weight=2), *placed(NORTH, WEST))).fail_back(EAST)
+    assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 4), [])
+    assert not stage.snapshot.resting, "the fleet is back at its baseline"
+
+
+def test_a_sync_is_offered_only_once_there_is_capacity_for_the_missing_replicas() -> None:
+    def commands() -> list[str]:
+        return [one.command for one in compare(stage.snapshot, stage.policy)["shop"][1]]
+
+    stage = Stage([App((Part("web", 12),))], room=dict.fromkeys(THREE, 5)).start()
+    stage.lose(EAST)
+    assert (differences(stage), commands()) == (["too-few-replicas"], ["failover explain shop"])
+    stage.room[WEST] = 7
+    assert commands() == ["failover sync shop"]

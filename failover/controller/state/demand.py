@@ -5,8 +5,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
+from failover.controller.state.usual_replicas import UsualReplicas
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.inventory import ClusterInventory, Demand
+from failover.model.inventory import ClusterInventory, Demand, WaitCause
 from failover.model.journal import Run, StepState
 from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
@@ -17,6 +18,8 @@ from failover.planner.target.cluster_replicas import OpenMoves, replicas_by_clus
 
 DEMAND_WINDOW = timedelta(hours=24)
 DEMAND_BUCKET = timedelta(minutes=30)
+SILENT_S = 30.0
+"""A cluster whose last inventory is older has stopped answering."""
 
 
 Key: TypeAlias = tuple[ApplicationName, WorkloadRef]
@@ -75,6 +78,7 @@ class DemandTracker:
 
     def __init__(self) -> None:
         self._peaks: dict[Key, dict[datetime, int]] = {}
+        self.usual = UsualReplicas()
         self._ready: ReadyTotals | None = None
         self._rolled_out: defaultdict[Key, list[tuple[datetime, int]]] = defaultdict(list)
 
@@ -137,17 +141,40 @@ class DemandTracker:
         for at, total in self._rolled_out.get((application, workload.ref), ()):
             peak = max(peak, total) if now.wall - at < DEMAND_WINDOW else peak
         wanted = _wanted(application, workload, inventories, moves, now)
-        return peak if wanted is None else min(peak, wanted)
+        if wanted is None:
+            return max(peak, self._with_unread_clusters(application, workload, inventories, moves, now))
+        if 0 < peak < wanted:
+            peak += _lost_while_starting(workload, inventories, now)
+        return min(peak, wanted)
+
+    def _with_unread_clusters(
+        self,
+        application: ApplicationName,
+        workload: Workload,
+        inventories: Mapping[ClusterName, ClusterInventory],
+        moves: OpenMoves,
+        now: Now,
+    ) -> int:
+        """The baseline replicas, plus the usual ones of clusters that returned into the placement while they were down.
+
+        The peak can be lower than this sum, if a person has added replicas elsewhere meanwhile. 0 without such a cluster.
+        """
+        usual = self.usual.replicas.get((application, workload.ref), {})
+        rows = replicas_by_cluster(moves, application, workload, inventories, now)
+        unread = sum(usual.get(rule.cluster, 0) for rule in workload.placement if rule.cluster not in rows)
+        return unread + sum(one.resting for one in rows.values()) if unread else 0
 
     def dump(self) -> list[list[object]]:
         """Plain data for the store."""
-        return [
+        peaks_rows: list[list[object]] = [
             [name, ref.object_kind, ref.namespace, ref.name, {k.isoformat(): v for k, v in peaks.items()}]
             for (name, ref), peaks in self._peaks.items()
         ]
+        return peaks_rows + self.usual.dump()
 
-    def restore(self, data: Iterable[Sequence[object]]) -> None:
+    def restore(self, data: Collection[Sequence[object]]) -> None:
         """The inverse of `dump`; data that does not fit is ignored (demand then grows from what is seen)."""
+        self.usual.restore(data)
         for row in data:
             name, kind, namespace, workload, peaks = row
             if not isinstance(peaks, dict):
@@ -173,6 +200,27 @@ def _rolled_out(run: Run) -> Counter[Key]:
     return found
 
 
+def _lost_while_starting(
+    workload: Workload, inventories: Mapping[ClusterName, ClusterInventory], now: Now
+) -> int:
+    """The replicas that were starting without any trouble in clusters that have not answered since.
+
+    No inventory will show them ready. They count as demand, so that they are replaced if their cluster is lost.
+    """
+    last = (inventories.get(rule.cluster) for rule in workload.placement)
+    states = (seen.workload(workload.ref) for seen in last if seen and now.mono - seen.taken_mono > SILENT_S)
+    return sum(
+        max(
+            0,
+            state.wanted
+            - state.ready
+            - sum(one.replicas for one in state.waiting if one.cause is not WaitCause.STARTING),
+        )
+        for state in states
+        if state is not None and state.waiting is not None
+    )
+
+
 def _wanted(
     application: ApplicationName,
     workload: Workload,
@@ -196,7 +244,7 @@ def _wanted(
     ):
         return None if None in asked.values() else running
     rows = replicas_by_cluster(moves, application, workload, inventories, now)
-    if not rows.keys() >= asked.keys():
+    if any(rule.cluster not in rows for rule in workload.placement):
         return None
     total = sum(one.resting + max(0, (asked.get(name) or 0) - one.current) for name, one in rows.items())
     away = sum(one.resting for name, one in rows.items() if name not in asked)

@@ -93,12 +93,23 @@ class Comparison:
             hosting=hosting,
             zones=tuple(zones.values()),
             changed_at=context.history.changed_at,
+            usual=context.demand.usual.replicas,
         )
         self._found = compare(snapshot, context.policy)
+        self._note_usual_replicas()
         self._of_departed = tuple(of_departed_applications(snapshot, context.policy))
         took_s = context.now().mono - began
         self._holds = (about, began + REST_FACTOR * took_s if took_s > QUICK_S else began)
         return self._found
+
+    def _note_usual_replicas(self) -> None:
+        """Only the leader knows which replicas runs have moved."""
+        context, now = self._context, self._context.now()
+        if context.leadership.acting(now):
+            found = self._found.items()
+            loads = {(name, ref): load for name, (one, _) in found for ref, load in one.loads.items()}
+            known = {(one.name, item.ref) for one in context.policy.applications for item in one.workloads}
+            context.demand.usual.note(loads, known, now.mono)
 
 
 def _each_once(*differences: Difference) -> list[Difference]:
@@ -120,6 +131,7 @@ def _intended(found: Intended) -> document.Intended:
         own={str(name): count for name, count in found.own.items()},
         target={str(name): count for name, count in found.target.items()},
         starved=list(map(_starved, found.starved)),
+        rebalancing_helps=found.rebalancing_helps,
         lopsided=list(map(_starved, found.lopsided)),
         names=names,
     )

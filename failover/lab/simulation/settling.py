@@ -88,6 +88,8 @@ def _request(words: list[str]) -> dict[str, Any]:
             return start | {"kind": "failback", "domain": domain}
         case ["sync" | "deploy" as kind, application, *_]:
             return start | {"kind": kind, "applications": [application]}
+        case ["rebalance", "--application", application]:
+            return start | {"kind": "rebalance", "applications": [application]}
         case ["prune", application, "--cluster", cluster]:
             return start | {"kind": "prune", "applications": [application], "cluster": cluster}
         case ["dns", "adopt", zone]:

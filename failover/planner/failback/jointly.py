@@ -18,9 +18,11 @@ from failover.planner.target.room import Room
 from failover.planner.target.target import Target, as_it_runs
 
 
-def plan_returns(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:
+def plan_returns(
+    fleet: FleetView, applications: Iterable[Application], room: Room | None = None
+) -> list[ApplicationSteps]:
     """One part for each application, in their order. Earlier tiers get the free room first."""
-    room, applications = Room(fleet), list(applications)
+    room, applications = room or Room(fleet), list(applications)
     found = {
         one.name: plan_failback(fleet, one, room) for one in sorted(applications, key=lambda one: one.tier)
     }

@@ -21,6 +21,8 @@ from failover.planner.intended.members import intended_answers
 from failover.planner.intended.name_differences import of_former_names, of_name
 from failover.planner.intended.names import Duties, Duty, is_known
 from failover.planner.intended.no_replicas import is_stopped, of_no_replicas
+from failover.planner.intended.overload import Load, loads_of
+from failover.planner.intended.remedies import rebalancing_helps, without_futile_sync
 from failover.planner.intended.replica_differences import (
     Starved,
     lopsided_clusters,
@@ -51,6 +53,9 @@ class Intended:
     """The replicas that each cluster should have now. Clusters that should serve no client have none."""
     starved: tuple[Starved, ...]
     lopsided: tuple[Starved, ...]
+    loads: Mapping[WorkloadRef, Load]
+    rebalancing_helps: bool
+    """A rebalancing would give more replicas to a cluster that has too few for its clients."""
     names: Mapping[DNSName, frozenset[str]]
     stopped: bool
     """It was deployed with `replicas: 0`, so no client is expected to be served."""
@@ -65,6 +70,7 @@ def compare(
         snapshot, policy, PlanRequest(run_kind=RunKind.SYNC, domain=domain, sources=(), by_person=True)
     )
     busy, room, found = {name for name, _ in snapshot.busy}, Room(fleet), {}
+    untouched = Room(fleet)  # for a command about one application
     for application in fleet.policy.applications:
         running = as_it_runs(fleet, application, frozenset())
         duties = duties_after(fleet, application, running)
@@ -72,7 +78,7 @@ def compare(
         targets = (
             running if at_rest and not torn_now(fleet, application) else _targets(fleet, application, room)
         )
-        intended = _intended(fleet, application, duties, targets)
+        intended = _intended(fleet, application, duties, targets, untouched)
         emptied = {name for name, replicas in intended.target.items() if not replicas}
         differences = [
             one
@@ -89,6 +95,7 @@ def compare(
             differences += (*_of_versions(fleet, application), *of_replicas(fleet, application, targets))
             differences += (*_left_behind(fleet, application), *_of_cron_jobs(fleet, application))
             differences += _of_missing_workloads(fleet, application, differences)
+            differences = list(without_futile_sync(fleet, application, differences, untouched))
         differences += (*of_no_replicas(fleet, application), *of_second_writers(fleet, application))
         differences += of_former_names(fleet, application)
         found[application.name] = (intended, tuple(differences))
@@ -106,18 +113,32 @@ def _targets(fleet: FleetView, application: Application, room: Room) -> Targets:
     )
 
 
-def _intended(fleet: FleetView, application: Application, duties: Duties, targets: Targets) -> Intended:
+def _intended(
+    fleet: FleetView, application: Application, duties: Duties, targets: Targets, room: Room
+) -> Intended:
     release, after = intended_release(fleet, application), replicas_after(fleet, targets)
     serving = {name for name, duty in duties.items() if duty is Duty.SERVES}
     own, target = Counter[ClusterName](), Counter[ClusterName]()
     for ref, one in targets.items():
         own.update({} if runs_in_each(fleet, one.workload) else one.replicas.resting)
         target.update({name: after.get((name, ref), wanted(fleet, name, ref)) for name in one.goal})
+    loads, starved = (
+        loads_of(fleet, application, targets),
+        tuple(starved_clusters(fleet, application, targets)),
+    )
+    told = {one.cluster for one in starved}
+    overloaded = {
+        one.cluster: one for load in loads.values() for one in load.overloaded if one.cluster not in told
+    }
     return Intended(
         stopped=is_stopped(fleet, application),
         own=own,
         target=target,
-        starved=tuple(starved_clusters(fleet, application, targets)),
+        starved=(*starved, *overloaded.values()),
+        loads=loads,
+        rebalancing_helps=bool(overloaded)
+        and all(one.at_rest for one in targets.values())
+        and rebalancing_helps(fleet, application, overloaded, room),
         lopsided=tuple(lopsided_clusters(fleet, application, targets)),
         clusters=tuple(sorted(serving.union(+target))),
         version=release.version if release is not None else "",

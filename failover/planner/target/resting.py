@@ -12,6 +12,7 @@ from failover.planner.databases.beside import STANDBY_GROUPS
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
 from failover.planner.objects.residents import companions, is_resident
+from failover.planner.target.capacity import within_capacity
 from failover.planner.target.cluster_replicas import ClusterReplicas, is_ours, replicas_by_cluster
 from failover.planner.target.division import divided, filled, placement_digest
 from failover.planner.together.groups import Group, groups_of, runs_in_each
@@ -61,7 +62,15 @@ def _resting(fleet: FleetView, application: Application) -> Resting:
         if _rests_in_standbys(item):
             rows = {name: structs.replace(one, by_person=False) for name, one in item.clusters.items()}
             found[ref], totals[ref] = replace(item, clusters=rows), totals.get(ref, item.total)
-    return divided_anew(fleet, application, found, totals) if totals else found
+    if not totals:
+        return found
+    anew = divided_anew(fleet, application, found, totals)
+    for ref in (ref for ref in totals if anew[ref].derived and not runs_in_each(fleet, anew[ref].workload)):
+        item = anew[ref]
+        pinned = {name for name, one in item.clusters.items() if one.by_person}
+        after = {name: count for name, count in item.resting.items() if name not in pinned}
+        anew[ref] = item.with_resting(within_capacity(fleet, item.workload, found[ref].resting, after))
+    return anew
 
 
 def _rests_in_standbys(item: WorkloadReplicas) -> bool:

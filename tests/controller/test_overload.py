@@ -1,0 +1,77 @@
+"""A cluster with too few replicas for its clients pages, also while no cluster is lost. The twins are the witnesses."""
+
+from failover.controller.state.usual_replicas import OVERLOAD_MAX_S, UsualReplicas
+from failover.lab.virtual import run_virtual
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.records import RecordSet, RecordType
+from failover.planner.intended.overload import Load
+from failover.planner.intended.replica_differences import Starved
+from failover.status.conditions import conditions_of
+from tests.controller.test_intended_state import ended, start, told, wanted
+from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.support.policies import NAME, WEB
+from tests.support.twin_fleet import TwinFleet
+
+
+async def until_it_pages(fleet: TwinFleet) -> tuple[str, ...]:
+    """Returns the commands that `status` offers for the overloaded cluster."""
+    await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=90, step=5)
+    found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
+    return next(one.commands for one in found if one.code == "uneven")
+
+
+def test_a_cluster_that_a_person_has_scaled_far_down_pages_also_after_a_restart() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await fleet.clock.sleep(30)
+        await fleet.crash()
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        fleet.boot()
+        assert await until_it_pages(fleet) == ("failover rebalance --application shop",)
+        await start(fleet, "rebalance", applications=["shop"])
+        await ended(fleet)
+        assert (sorted(wanted(fleet)), told(fleet)) == ([4, 4, 5], ("OK", {}))
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_dns_name_that_has_lost_two_of_three_clusters_pages_until_a_sync() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        for kind in ("drain", "failback"):  # now failover manages the name
+            await start(fleet, kind, domain="region/west", overrides=["not-stable"])
+            await ended(fleet)
+        last = fleet.addresses("example-test", NAME)[-1:]
+        fleet.zones["example-test"].set_records(
+            RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=last)
+        )
+        await fleet.until(lambda: "name-lacks" in told(fleet)[1], seconds=90, step=5)
+        assert await until_it_pages(fleet) == ("failover sync shop",)
+        await start(fleet, "sync")
+        await ended(fleet)
+        assert told(fleet) == ("OK", {})
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_more_replicas_in_one_cluster_overload_no_other() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        fleet.clusters["west-1"].set_replicas(WEB, 20, "kubectl")
+        await fleet.until(lambda: fleet.controller.context.observed.ready_at("west-1", WEB) == 20, seconds=30)
+        assert told(fleet) == ("OK", {})
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_the_usual_replicas_are_forgotten_after_a_day_of_overload() -> None:
+    key, west, usual = (ApplicationName("shop"), WEB), ClusterName("west-1"), UsualReplicas()
+    load = Load(overloaded=(Starved(cluster=west, ready=1, needed=4, stuck=False),), usual={west: 6})
+    for mono in (0.0, OVERLOAD_MAX_S - 1):
+        usual.note({key: load}, {key}, mono)
+    assert usual.replicas == {key: {west: 6}}
+    usual.note({key: load}, {key}, OVERLOAD_MAX_S)
+    assert not usual.replicas
