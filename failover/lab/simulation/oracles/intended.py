@@ -1,18 +1,21 @@
 """The oracle of I44 for names and versions: the commands of `status` lead back to a fresh installation."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from failover.kube.fence import DIGEST_ANNOTATION
+from failover.lab.simulation import trace
 from failover.lab.simulation.autoscalers import MANAGER
-from failover.lab.simulation.fleet import BATCH, MAIN_WORKLOADS, REPLICAS, WEIGHTED, ZONE
+from failover.lab.simulation.fleet import BATCH, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
 from failover.lab.simulation.manifest_folder import SERVER, SETTINGS, TOKEN
 from failover.lab.simulation.simulated_targets import key_of
-from failover.lab.simulation.world import SimulatedWorld
+from failover.lab.simulation.world import PERSON, SimulatedWorld
 from failover.model.ids import ClusterName
+from failover.model.journal import RunClosed, RunOpened, RunState
 from failover.model.objects import ObjectRef
+from failover.model.plan import RunKind
 from failover.model.policy import Application
 
-from .base import Oracle
+from .base import Oracle, Runs
 
 
 def published(world: SimulatedWorld, application: Application) -> set[ClusterName]:
@@ -28,8 +31,23 @@ class Settling(Oracle):
         "once all faults have ended, ten commands that `status` offers give the names and versions of a fresh installation",
     )
 
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.deploys: dict[str, frozenset[ObjectRef]] = {}
+        """The objects that each deploy has left out, from the last one that succeeded. They have no intended version (I36)."""
+
+    def see(self, event: trace.Event) -> None:
+        folder = self.world.folder
+        if folder is None or not isinstance(event, trace.Journaled):
+            return
+        run, entry = event.entry.run, event.entry.entry
+        if isinstance(entry, RunOpened) and entry.plan.run_kind is RunKind.DEPLOY and entry.actor == PERSON:
+            self.deploys[run] = folder.missed_by.get(event.holder, folder.missing)
+        elif isinstance(entry, RunClosed) and entry.state is RunState.DONE and run in self.deploys:
+            self.deploys = {run: self.deploys[run]}
+
     def unsettled(self) -> list[str]:
-        return list(_unsettled(self.world))
+        return list(_unsettled(self.world, frozenset().union(*self.deploys.values())))
 
     def settled(self, typed: Sequence[str]) -> None:
         self.checked += 1
@@ -41,7 +59,7 @@ def after_commands(typed: Sequence[str]) -> str:
     return f"after {', '.join(f'`{one}`' for one in typed) or 'no command'}"
 
 
-def _unsettled(world: SimulatedWorld) -> Iterator[str]:
+def _unsettled(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> Iterator[str]:
     """How the true world differs from a fresh installation of its policy."""
     for application in world.policy.applications:
         ref, listed = MAIN_WORKLOADS[application.name], set(application.dns[0].clusters)
@@ -55,40 +73,35 @@ def _unsettled(world: SimulatedWorld) -> Iterator[str]:
         if application.dns[0].steered:  # members that the policy does not list are their owner's
             standbys = world.standbys(application.name)
             whole, found = whole - standbys, found & listed
-        if whole and found != whole and not (found & listed <= whole and _outgrown(world)):
+        if outgrown := _outgrown(world):
+            whole, found = whole - (outgrown - found), found & listed
+        if whole and found != whole:
             yield f"the name of {application.name} holds {sorted(found)}, not {sorted(whole)}"
     for one in (SETTINGS, TOKEN, SERVER) if world.folder is not None else ():
-        if len(versions := {_version(world, name, one) for name in world.clusters} - {""}) > 1:
+        versions = {_version(world, name, one) for name in world.clusters} - {""}
+        if len(versions) > 1 and one not in left_out:
             yield f"the clusters have {len(versions)} versions of {one}"
 
 
-def _outgrown(world: SimulatedWorld) -> bool:
-    """Whether people's numbers or weights ask for more than a crowded fleet has room for.
+def _outgrown(world: SimulatedWorld) -> set[ClusterName]:
+    """The clusters of each region in which people have set more replicas than a crowded cluster can run.
 
-    A failback to such a cluster needs an override, and the floor may keep another one in the name.
+    The failback of such a region needs an override. Until then, the floor may keep an unlisted cluster in the name.
     """
-    clusters = world.clusters.values()
-    by_people = any(
-        number > REPLICAS and not manager.startswith(("failover", MANAGER))
-        for cluster in clusters
-        for _, _, number, manager in cluster.scaled_by
-    )
-    return any(BATCH in cluster.workloads for cluster in clusters) and (
-        by_people or divided_by_weights(world)
-    )
-
-
-def divided_by_weights(world: SimulatedWorld) -> bool:
-    """Whether an edit of the placement may have divided `shop` anew, by unequal weights."""
-    return world.trait == WEIGHTED and any(name == "shop" for name, _ in world.ever_edited)
+    regions = set()
+    for name, cluster in world.clusters.items():
+        numbers = {ref: world.first_replicas(name, ref) for ref in MAIN_WORKLOADS.values()}
+        for _, ref, number, manager in cluster.scaled_by:
+            if ref in numbers and not manager.startswith(("failover", MANAGER)):
+                numbers[ref] = number
+        if BATCH in cluster.workloads and sum(numbers.values()) >= LARGE_PER_NODE * cluster.nodes:
+            regions.add(world.region_of(name))
+    return {name for name in world.clusters if world.region_of(name) in regions}
 
 
 def _version(world: SimulatedWorld, cluster: ClusterName, ref: ObjectRef) -> str:
-    """The digest of the manifest that was applied last; "" for an object that is missing, not ours, or that a deploy may have left out (I36)."""
-    assert world.folder is not None
-    found = (
-        world.clusters[cluster].objects.find(key_of(ref)) if ref not in world.folder.ever_missing else None
-    )
+    """The digest of the manifest that was applied last; "" for an object that is missing or not managed by failover."""
+    found = world.clusters[cluster].objects.find(key_of(ref))
     return str((found["metadata"].get("annotations") or {}).get(DIGEST_ANNOTATION, "")) if found else ""
 
 

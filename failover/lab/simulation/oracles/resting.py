@@ -21,7 +21,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 
 from .base import Oracle, Runs
-from .intended import after_commands, divided_by_weights
+from .intended import after_commands
 
 NO_PERSON = ("failover", MANAGER)
 """The field managers that are ours, or an autoscaler's."""
@@ -117,8 +117,6 @@ class RestingOracle(Oracle, ABC):
             ref in world.parts and (opened or ref in self.moved)
         ):
             return False  # a number may not fit, and a cluster that gets one part needs the others too
-        if crowded and divided and divided_by_weights(world):
-            return False  # the new division of one workload takes the room of another
         if ref == BOOKS and (by_people or edited):
             return False
         uneven = (
