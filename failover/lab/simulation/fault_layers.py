@@ -50,6 +50,10 @@ class AttributeOverrides:
         self._layers = Layers()
         self._original: dict[tuple[int, str], Any] = {}
 
+    def __bool__(self) -> bool:
+        """True while any attribute is changed."""
+        return bool(self._layers)
+
     def set(self, owner: object, name: str, value: Any) -> Undo:
         """Set an attribute, and return the function that undoes it. The original value returns with the end of the last
         fault.

@@ -216,6 +216,7 @@ HEARTBEAT_CLUSTERS = ("north-a1", "south-a1")
 REPLICAS = 4
 LARGE = Resources(cpu_m=5000, memory=128 << 20)
 """Requests of a replica in a `short` fleet. Three fit on a node, so nine fill a cluster."""
+LARGE_PER_NODE = 3
 BATCH = WorkloadRef(object_kind="Deployment", namespace="others", name="batch")
 """A workload that no policy names. It takes the last free place of a `short` cluster."""
 TTL_S = 5

@@ -1,211 +1,199 @@
-"""Liveness: some time after the faults have ended, every lost replica runs elsewhere, DNS leads only to clusters that serve,
-and every run has ended.
+"""Liveness: some time after the faults, a controller leads, no run hangs, and automation has answered every lasting loss.
 
-Where that is impossible, `status` must give the reason.
+Some faults may still be active. The simulated world tells what is possible, and `status` must give the reason for what is left
+undone. What clients meet, and whether that pages, is the judge's matter.
 """
 
 from collections.abc import Collection, Iterator, Sequence
 from math import ceil
 
-from failover.controller.state.context import Context
-from failover.execution.runs.external_changes import find_overwritten_scales
-from failover.model.ids import ClusterName, RegionName
-from failover.model.plan import RunKind
+from failover.controller.app import Controller
+from failover.model.ids import ClusterName
 from failover.model.policy import WorkloadRef
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
+from failover.status.document import Status
+from failover.status.outages import OPEN
 
+from .controller_processes import ControllerProcess
 from .findings import Violation
-from .fleet import MAIN_WORKLOADS, REPLICAS, ZONE
-from .lost_requests import CARRIES, answered_shares
+from .fleet import APEX, BATCH, LARGE, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
+from .lost_requests import CARRIES
+from .waiting import QUIET_PHASE_S
 from .world import SimulatedWorld
 
-APPLICATION_OF = {"shop.example.test.": "shop", "ledger.example.test.": "ledger"}
+NO_LEADER = frozenset({"no-controller", "journal", "no-quorum", "controller-unfit"})
+HOLDS = frozenset({"doubt", "frozen", "paused"})
+"""These conditions stop all automation."""
+LEFT_TO_PEOPLE = frozenset({"refused", "not-moved", "recommended", "run-partial"})
+TOO_FEW_REPLICAS = frozenset({"too-few-replicas", "stuck-replicas", "uneven"})
+CANNOT_CHANGE = NO_LEADER | {
+    *("cluster-unreadable", "application-unreadable", "control-plane-down", "control-plane-unknown"),
+    *("zone-unreadable", "name-server"),
+}
+CANNOT_JUDGE = frozenset({"not-judged", "unknown", "path-problem", "lone-dissenter", "loss-unseen"})
 
 
 def check_liveness(world: SimulatedWorld) -> list[Violation]:
-    """Return the violations, judged by the true state of the fleet and by the DNS answers that clients get. What the
-    controller says in `status` can only excuse one.
-    """
-    process = world.acting
-    controller = process.controller if process is not None else None
-    if controller is None or not controller.acting:
-        return [_violation(world, "no controller is active")]
-    context = controller.context
-    lost = [name for name in world.clusters if not world.serves(name)]
-    sentences = [*_stuck(world, context, lost)]
-    if world.database is not None:  # clients wait for its writer: its own oracles judge that
-        return [_violation(world, sentence) for sentence in sentences]
-    held = context.judgement.freeze or context.doubt or context.operator_state.pause
-    lost_regions = {world.region_of(cluster) for cluster in lost}
-    automation_blocked = bool(held) or _pages_for_want_of_votes(world, lost_regions)
-    for name, application in APPLICATION_OF.items():
-        if not automation_blocked and not _has_reason(context, application, lost_regions):
-            sentences += _wrong_addresses(world, name, application, lost)
-            sentences += _missing_replicas(world, context, application, lost)
-    return [_violation(world, sentence) for sentence in sentences]
+    """Return the violations at this moment."""
+    sentences = [*_defects(world)]
+    leader = next((one for one in _running_controllers(world) if one.acting), None)
+    sentences += _without_leader(world) if leader is None else _left_undone(world, leader.status())
+    return [Violation(invariant="liveness", at=world.mono, sentence=one) for one in sentences]
 
 
-def _violation(world: SimulatedWorld, sentence: str) -> Violation:
-    return Violation(invariant="liveness", at=world.mono, sentence=sentence)
-
-
-def _stuck(world: SimulatedWorld, context: Context, lost: Sequence[ClusterName]) -> Iterator[str]:
-    """Defects that the controller reported, runs that hang, and a freeze that outlasts its reason."""
+def _defects(world: SimulatedWorld) -> Iterator[str]:
     for defect in [line for line in world.lines if " defect " in line][:3]:
         yield f"the controller reported a defect: {defect}"
-    for run in context.open_runs():
-        if run.halted is None and run.state.value != "awaiting-approval":
-            yield f"{run.id} hangs in {run.state}"
-    if context.judgement.freeze and not lost:
-        yield f"every cluster serves, but automation is still frozen: {context.judgement.freeze.sentence}"
+    for process in world.processes:
+        task = process.task
+        if task is not None and task.done() and not task.cancelled() and task.exception() is not None:
+            yield f"{process.holder} has crashed: {task.exception()!r}"
 
 
-def _pages_for_want_of_votes(world: SimulatedWorld, lost_regions: Collection[RegionName]) -> bool:
-    """Whether a frozen controller takes its votes from an installed fleet, and a page says that a lost region cannot be judged."""
-    if not world.homes or not any(process.alive and not process.responsive for process in world.processes):
-        return False
-    return any(
-        one.code == "not-judged" and one.severity is Severity.PAGE and one.subject in ("", *lost_regions)
-        for one in _conditions(world)
+def _without_leader(world: SimulatedWorld) -> Iterator[str]:
+    """One controller must lead if any can. Otherwise those that still answer must say why none does."""
+    if any(world.mono - one.started_at < QUIET_PHASE_S for one in world.processes):
+        return  # a lasting fault keeps restarting controllers, and the last lease may not have expired
+    running = _running_controllers(world)
+    if any(_can_lead(world, one) for one in world.processes):
+        yield "no controller is active"
+    elif running and not any(_warnings(world, one.status(), NO_LEADER) for one in running):
+        yield "no controller can lead, and status gives no reason"
+
+
+def _left_undone(world: SimulatedWorld, status: Status) -> Iterator[str]:
+    if not (_changes_are_hindered(world) or _votes_are_hindered(world)):
+        yield from (f"{run['id']} hangs" for run in status["runs"] if run["state"] == "running")
+        fails = any(world.was_failing_within(name, "", QUIET_PHASE_S / 2) for name in world.clusters)
+        if (freeze := status["freeze"]) and not fails:
+            yield f"every cluster serves, but automation is still frozen: {freeze['sentence']}"
+    lost = [name for name in world.clusters if world.outage_s(name) >= QUIET_PHASE_S]
+    if world.database is not None or not 0 < len(lost) < len(world.clusters):
+        return  # the clients of a database wait for its writer, which has oracles of its own
+    for application in MAIN_WORKLOADS:
+        if _is_explained(world, status, application, lost):
+            continue
+        if dead := _dead_addresses(world, application, lost):
+            yield f"the name of {application} still contains {dead}, which are down, and status gives no reason"
+        yield from _missing_replicas(world, status, application, lost)
+
+
+# -- what the simulated world allows ---------------------------------------------------------------------------------------
+
+
+def _running_controllers(world: SimulatedWorld) -> list[Controller]:
+    return [one.controller for one in world.processes if one.responsive and one.controller is not None]
+
+
+def _can_lead(world: SimulatedWorld, process: ControllerProcess) -> bool:
+    """Whether the process runs, has a network, and can write to its store."""
+    disk = world.disk
+    store_fails = disk.trouble or disk.tearing or world.etcd_trouble(process.vantage)
+    return process.responsive and not process.cut_off and not store_fails
+
+
+def _changes_are_hindered(world: SimulatedWorld) -> bool:
+    """Whether a fault of the store, the leader's network, a name server, an API server or new pods is active."""
+    leader = world.acting
+    return (
+        bool(world.attribute_overrides)
+        or (leader is not None and not _can_lead(world, leader))
+        or any(one.api or one.limits for name, one in world.clusters.items() if world.serves(name))
     )
 
 
-def _conditions(world: SimulatedWorld) -> Sequence[Condition]:
-    controller = world.acting.controller if world.acting is not None else None
-    assert controller is not None
-    return conditions_of(controller.status(), world.clock.now().wall.timestamp())
+def _votes_are_hindered(world: SimulatedWorld) -> bool:
+    """Whether a vantage is faulty, frozen with its controller, or cannot probe some cluster."""
+    return (
+        any(one.faults for one in world.vantages.values())
+        or any(one.cut_off or (one.alive and not one.responsive) for one in world.processes)
+        or any(key[0] in ("dark", "local") for key in world.paths)
+    )
 
 
-def _wrong_addresses(
-    world: SimulatedWorld, name: str, application: str, lost: Sequence[ClusterName]
-) -> Iterator[str]:
-    """A DNS name contains lost clusters, or none that serves, although some cluster could serve its clients."""
-    answers = _visible_answers(world, name, application)
-    dead = sorted({value for values in answers for value in values if world.cluster_at(value) in lost})
-    if dead and len(lost) < len(world.clusters):
-        yield f"{name} still contains {dead}, which are down, and status gives no reason"
-    serving = {cluster for cluster in world.clusters if _serves(world, cluster, application)}
-    for values in answers if serving else ():
-        if not serving.intersection(map(world.cluster_at, values)):
-            yield f"{name} leads to {', '.join(values)}, none of which serves, and status gives no reason"
+def _has_free_capacity(world: SimulatedWorld, name: ClusterName) -> bool:
+    """Only the clusters of a `short` fleet ever fill up."""
+    cluster = world.clusters[name]
+    large = sum(one.wanted for one in cluster.workloads.values() if one.requests == LARGE)
+    return BATCH not in cluster.workloads or large < LARGE_PER_NODE * cluster.nodes
+
+
+def _dead_addresses(world: SimulatedWorld, application: str, lost: Collection[ClusterName]) -> list[str]:
+    """The addresses of lost clusters that the primary name server gives for the application."""
+    zone = world.zones[ZONE]
+    found = zone.answers(zone.current).get((f"{application}.{APEX}", "A"))
+    return sorted(value for value in (found.values if found else ()) if world.cluster_at(value) in lost)
 
 
 def _missing_replicas(
-    world: SimulatedWorld, context: Context, application: str, lost: Sequence[ClusterName]
+    world: SimulatedWorld, status: Status, application: str, lost: Collection[ClusterName]
 ) -> Iterator[str]:
-    """The clusters that are left run fewer replicas than the whole fleet should."""
-    workload = MAIN_WORKLOADS[application]
-    ready = sum(world.ready(cluster, workload) for cluster in world.clusters if cluster not in lost)
-    ready += max(_overwritten_replicas(context, workload), _given_up_by_people(world, workload))
-    # A cluster that was lost outside the placement was never read there (I1).
-    demand = world.demand(workload) - REPLICAS * sum(
-        (application, name) in world.ever_edited for name in lost
-    )
-    if world.is_autoscaled(workload):  # its autoscalers decide how many replicas carry the load
-        demand = ceil(demand * (1 - answered_shares(world, application).get(None, 0.0)) / CARRIES)
-        if _says_name_lacks(world, application):  # they follow the clients, and `status` names the cause
-            return
-    if ready < demand and not world.lost_runs and not _run_gives_reason(world, application, lost):
+    """The remaining clusters run fewer replicas than the whole fleet should, although there is capacity for more."""
+    ref, remaining = MAIN_WORKLOADS[application], [name for name in world.clusters if name not in lost]
+    ready = sum(world.ready(name, ref) for name in remaining)
+    unmanaged = sum(world.first_replicas(name, ref) for name in lost if (application, name) in world.unplaced)
+    demand = world.demand(ref) - unmanaged - _given_up_by_people(world, ref)
+    if world.is_autoscaled(ref):  # its autoscalers decide how many replicas carry the load
+        demand = ceil(demand / CARRIES)
+    if ready >= demand or world.lost_runs or not any(_has_free_capacity(world, name) for name in remaining):
+        return
+    set_back = any(str(ref) in text for one in status["clusters"] for text in one["taken_back"])
+    if not set_back and not any(
+        _names(one, application) for one in _warnings(world, status, TOO_FEW_REPLICAS)
+    ):
         yield f"{application} has only {ready} of {demand} replicas ready, and status gives no reason"
 
 
-def _says_name_lacks(world: SimulatedWorld, application: str) -> bool:
-    """Whether `status` says that the application's name lacks clusters that could serve."""
-    return any(one.code == "name-lacks" and f"/{application}." in one.subject for one in _conditions(world))
-
-
 def _given_up_by_people(world: SimulatedWorld, ref: WorkloadRef) -> int:
-    """A number that a person sets, by hand or through a repository, replaces the resting one."""
+    """A number that a person sets with kubectl becomes the cluster's baseline (docs/placement.md)."""
     numbers = {
         name: number
         for name, cluster in world.clusters.items()
         for _, one, number, manager in cluster.scaled_by
-        if one == ref and manager in ("kubectl", "argocd") and number
+        if one == ref and manager == "kubectl" and number
     }
     return sum(max(0, world.first_replicas(name, ref) - number) for name, number in numbers.items())
 
 
-def _overwritten_replicas(context: Context, ref: WorkloadRef) -> int:
-    """Replicas that another program (a GitOps tool, say) scaled down again. The controller reports them in `status`, and does
-    not scale up again.
-    """
-    overwritten = find_overwritten_scales(
-        context.history.scale_changes, context.observed.inventories.values(), context.now()
+# -- what `status` says ----------------------------------------------------------------------------------------------------
+
+
+def _is_explained(
+    world: SimulatedWorld, status: Status, application: str, lost: Sequence[ClusterName]
+) -> bool:
+    """Whether `status` says why automation has not moved the application. A hindrance counts only if it is real."""
+    liars = sum(one.faults.has("always-up") for one in world.vantages.values())
+    if liars >= world.policy.fleet.quorum:
+        return True  # no controller can know of the loss
+    codes = HOLDS
+    codes |= CANNOT_CHANGE if _changes_are_hindered(world) else frozenset()
+    codes |= CANNOT_JUDGE if _votes_are_hindered(world) or _lost_its_quorum(world) else frozenset()
+    regions = {world.region_of(name) for name in lost}
+    return (
+        bool(_warnings(world, status, codes))
+        or any(run["state"] in OPEN and application in run["applications"] for run in status["runs"])
+        or any(_concerns(one, application, regions) for one in _warnings(world, status, LEFT_TO_PEOPLE))
     )
-    return sum(max(0, item.set_to - item.wanted) for item in overwritten if item.workload == ref)
 
 
-def _visible_answers(world: SimulatedWorld, name: str, application: str) -> list[tuple[str, ...]]:
-    """The addresses of each version of a name that a client may see now: at any server that answers, or in a resolver's cache for the TTL."""
-    zone = world.zones[ZONE]
-    versions = [zone.seen_by(server) for server in zone.servers if not server.stopped]
-    versions += zone.versions_since(world.mono - world.ttl_s(application))
-    return [zone.answers(version)[name, "A"].values for version in versions]
+def _lost_its_quorum(world: SimulatedWorld) -> bool:
+    """Whether so many vantages have died with their regions that the others can confirm nothing."""
+    return sum(not world.is_cut_off(one) for one in world.vantages.values()) < world.policy.fleet.quorum
 
 
-def _serves(world: SimulatedWorld, cluster: str, application: str) -> bool:
-    """True if the cluster serves the clients of this application."""
-    return world.serves(cluster, application) and world.ready(cluster, MAIN_WORKLOADS[application]) > 0
+def _warnings(world: SimulatedWorld, status: Status, codes: Collection[str]) -> list[Condition]:
+    """The conditions with these codes that warn or page."""
+    found = conditions_of(status, world.clock.now().wall.timestamp())
+    return [one for one in found if one.code in codes and one.severity is not Severity.INFO]
 
 
-def _has_reason(context: Context, application: str, lost_regions: Collection[RegionName]) -> bool:
-    """True if `status` explains the application's state: by an open run, or by a refusal for a lost region or a zone."""
-    refused = any(
-        item.application in ("", None, application)
-        for case, refusals in context.refusals.items()
-        if case.split("/")[0] in ("zone", *lost_regions)
-        for item in refusals
-    )
-    return refused or any(application in run.applications for run in context.open_runs())
+def _concerns(condition: Condition, application: str, lost_regions: Collection[str]) -> bool:
+    """Whether it names the application, or names a lost region and no application."""
+    if any(_names(condition, one) for one in MAIN_WORKLOADS):
+        return _names(condition, application)
+    return any(_names(condition, region) for region in lost_regions)
 
 
-def _died_while_starting(context: Context, application: str, lost: Sequence[ClusterName]) -> bool:
-    """Replicas that no reading has shown ready are no demand. Automation does not replace them, and `status` offers a `sync`."""
-    readings = (context.observed.inventories.get(name) for name in lost)
-    states = (seen.workload(MAIN_WORKLOADS[application]) for seen in readings if seen is not None)
-    return any(state is not None and state.wanted and not state.ready for state in states)
-
-
-def _run_gives_reason(world: SimulatedWorld, application: str, lost: Sequence[ClusterName]) -> bool:
-    """True if a finished run explains missing replicas.
-
-    It does if it was incomplete, if its plan names unplaced replicas, or if an operator overrode the capacity floor. While
-    clusters are lost, only runs for those count. Shed replicas are a reason until a failback returns them: `status` names
-    them with the application's placement, or as a difference if they found no room then or the placement was edited.
-    """
-    process = world.acting
-    if process is None or process.controller is None:
-        return False
-    runs = process.controller.context.runs.values()
-    undone = {undone for run in runs if run.state.value == "done" for undone in run.plan.undoes}
-    shed = any(
-        item.owner == application
-        for run in runs
-        if run.id not in undone
-        for part in run.plan.applications
-        for item in part.sheds
-    )
-    was_shed = any(
-        item.owner == application for run in runs for part in run.plan.applications for item in part.sheds
-    )
-    offered = (
-        was_shed or world.ever_edited or _died_while_starting(process.controller.context, application, lost)
-    )
-    offered = offered or any(part.unplaced for run in runs for part in run.plan.applications)
-    differences = process.controller.status()["differences"] if offered else ()
-    shed = shed or any(
-        (one["code"], one["application"]) == ("too-few-replicas", application) for one in differences
-    )
-    return shed or any(
-        (
-            (run.state.value in ("partial", "aborted", "failed") or "capacity-floor" in run.plan.overrides)
-            and any(part.application == application for part in run.plan.applications)
-        )
-        or any(
-            part.application == application and part.unplaced and run.plan.run_kind is RunKind.DRAIN
-            for part in run.plan.applications
-        )
-        for run in runs
-        if not lost or set(lost) & set(run.plan.sources)
-    )
+def _names(condition: Condition, name: str) -> bool:
+    return name in condition.subject or name in condition.sentence
