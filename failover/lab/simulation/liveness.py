@@ -136,7 +136,7 @@ def _missing_replicas(
     demand = world.demand(ref) - unmanaged - _given_up_by_people(world, ref)
     if world.is_autoscaled(ref):  # its autoscalers decide how many replicas carry the load
         demand = ceil(demand / CARRIES)
-    if ready >= demand or world.lost_runs or not any(_has_free_capacity(world, name) for name in remaining):
+    if ready >= demand or not any(_has_free_capacity(world, name) for name in remaining):
         return
     set_back = any(str(ref) in text for one in status["clusters"] for text in one["taken_back"])
     if not set_back and not any(
