@@ -270,13 +270,13 @@ class KubeCluster:
             with suppress(Rejected, Conflict):
                 patch = from_number_to_number(change, uid)
                 answer = await self._send(permit, "PATCH", path, patch, content_type=JSON_PATCH)
-                return self._scaled(change, answer)
+                return self._scaled(permit, change, answer)
         version, left = change.resource_version, SCALES_MAX
         while True:
             body = {"metadata": {"resourceVersion": version}, "spec": {"replicas": change.after}}
             try:
                 answer = await self._send(permit, "PATCH", path, body, content_type=MERGE)
-                return self._scaled(change, answer)
+                return self._scaled(permit, change, answer)
             except Conflict:
                 left -= 1
                 version = await self._moved_by_status(change) if left else ""
@@ -309,9 +309,9 @@ class KubeCluster:
         await self._identify(permit, change.cluster_uid)
         return await self._cron_jobs.set(permit, change)
 
-    def _scaled(self, change: ScaleChange, answer: dict[str, Any]) -> WorkloadState:
+    def _scaled(self, permit: Permit, change: ScaleChange, answer: dict[str, Any]) -> WorkloadState:
         self._scaled_uids[change.workload] = _uid_of(answer)
-        return after_scale(change, answer, self._seen.get(change.workload))
+        return after_scale(change, answer, self._seen.get(change.workload), permit.field_manager)
 
     def _created_lately(self, workload: WorkloadRef) -> str:
         """The UID of a workload that gets its first replicas moments after we created it; "" for all others.

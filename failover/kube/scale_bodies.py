@@ -23,8 +23,12 @@ def from_number_to_number(change: ScaleChange, uid: str) -> list[dict[str, Any]]
     ]
 
 
-def after_scale(change: ScaleChange, answer: dict[str, Any], before: WorkloadState | None) -> WorkloadState:
+def after_scale(
+    change: ScaleChange, answer: dict[str, Any], before: WorkloadState | None, manager: str
+) -> WorkloadState:
     """The workload after a scale request. The answer tells no readiness, so that is as last read (`before`).
+
+    The answer names no field managers either. `manager` owns the number now, unless it is 0 or had no owner.
 
     A server leaves out `spec.replicas` where it is 0. Raises OutcomeUnknown for an answer that is no Scale: the request
     was sent, so only a read-back can tell (I19).
@@ -53,6 +57,7 @@ def after_scale(change: ScaleChange, answer: dict[str, Any], before: WorkloadSta
         pods=pods,
         settled=False,
         resource_version=version,
+        managers=(manager,) if wanted and change.managers else (),
     )
 
 

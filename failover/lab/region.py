@@ -22,6 +22,7 @@ from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.ledger import Ledger
 from failover.lab.kubeapi.objects import ObjectStore
 from failover.lab.kubeapi.server import ApiServer
+from failover.lab.kubeapi.server_side_apply import with_scaled_by
 from failover.lab.load_balancers import LoadBalancers
 from failover.lab.topology import NODE
 from failover.supervision import cancel_and_wait
@@ -143,7 +144,8 @@ def create_objects(store: ObjectStore, one: dict[str, Any], workloads: list[dict
         requests = {"cpu": "100m", "memory": "64Mi"}
         container = {"name": "main", "resources": {"requests": requests}}
         labels = {"app": item["name"]}
-        value = {
+        value: dict[str, Any] = {
+            "apiVersion": "apps/v1",
             "metadata": {"name": item["name"]},
             "spec": {
                 "replicas": item["replicas"] * (one["name"] in item.get("only_in", [one["name"]])),
@@ -151,7 +153,10 @@ def create_objects(store: ObjectStore, one: dict[str, Any], workloads: list[dict
                 "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}},
             },
         }
-        store.create(KINDS["apps", "deployments"], item["namespace"], value)
+        # The replicas have an owner, as in a real cluster. Otherwise no scale would record its field manager.
+        without_replicas = {**value, "spec": {**value["spec"], "replicas": None}}
+        owned = with_scaled_by(without_replicas, value, "kubectl")
+        store.create(KINDS["apps", "deployments"], item["namespace"], owned)
 
 
 async def serve(config: dict[str, Any], control: Path) -> None:

@@ -49,6 +49,8 @@ class ScaleChange:
     resource_version: str
     autoscaler: str = ""
     autoscaler_max: int | None = None
+    managers: tuple[str, ...] = later(())
+    """The field managers that owned the number `before`."""
 
     @property
     def target(self) -> str:

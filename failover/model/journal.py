@@ -93,7 +93,7 @@ class IntentRecorded:
 class EffectRecorded:
     """The audit record of a change: the result of an intent (I30). `not_before`: earliest retry (wall time).
 
-    `object_uid`, `object_version`: of a Kubernetes object that was created or changed.
+    `object_uid`, `object_version`: of a Kubernetes object that was created or changed. A scale has only the version.
     """
 
     kind: ClassVar[str] = "effect"
@@ -355,6 +355,8 @@ class StepProgress:
     resolvers: tuple[ServerAnswer, ...] = ()
     intended_at: datetime | None = later(None)
     """When the latest intent was journaled. Its result may be read back much later."""
+    scaled_version: str = later("")
+    """The resourceVersion of the workload or autoscaler after a scale step's change has landed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,6 +7,7 @@ from datetime import datetime
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.policy import WorkloadRef
+from failover.model.replica_owner import LastWrite
 
 Place = tuple[ClusterName, WorkloadRef]
 UNDIVIDED = "undivided"
@@ -34,6 +35,8 @@ class RestingReplicas:
     autoscaled: bool = later(False)
     unread: bool = later(False)
     """No reading has shown the workload there, so the first number that one shows is no change by a person."""
+    missing: bool = later(False)
+    """The workload did not exist there and has no baseline yet. The number with which it comes back becomes the baseline."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,24 +51,20 @@ class FormerLimits:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestingRecord:
-    """The resting replicas that were recorded last, and the numbers of ours. Any other number there is a person's."""
+    """The baseline replicas that a plan recorded last, and what failover has written there. `owner_of` compares it with an inventory."""
 
     resting: RestingReplicas
     run: RunId
     set_to: int
+    """The replicas that the plan found, or that failover has set since."""
     limits: FormerLimits | None = None
-    unsure: tuple[int, ...] = ()
-    """Numbers that were sent, with an unknown result."""
-    changed_at: datetime | None = None
-    """Of our last change. An older reading does not show it."""
     since: datetime | None = None
-    """Of our first change."""
-    replaced: int | None = None
-    """Our last number, where a plan has found another one. That reading may have come from a stale cache."""
-    replaced_limits: FormerLimits | None = later(None)
-    """The same for an autoscaler's limits."""
-    vanished: int = later(0)
-    """The resting replicas before a plan found none there. They hold again once a number of ours is back, as from a backup."""
+    """The time of failover's first write since a plan found another number; None if there was none."""
+    replicas_write: LastWrite | None = None
+    minimum_write: LastWrite | None = None
+    """The last write of the autoscaler's minimum, which is another object with versions of its own."""
+    awaits_answer: bool = False
+    """The last write has no answer, and no plan has been made since."""
 
     @property
     def standing(self) -> int:
@@ -75,9 +74,17 @@ class RestingRecord:
         return max(self.set_to, self.limits.minimum_set if self.limits is not None and self.set_to else 0)
 
     @property
+    def expected_minimum(self) -> int | None:
+        """The autoscaler's minimum by the last write that is known to have landed; None unless failover has raised it."""
+        if self.limits is None:
+            return None
+        write = self.minimum_write
+        return self.limits.minimum if write is not None and write.number is None else self.limits.minimum_set
+
+    @property
     def at_rest(self) -> bool:
         """Whether our changes have left the cluster with its resting replicas."""
-        if self.limits is not None or self.unsure:
+        if self.limits is not None or self.awaits_answer:
             return False
         if self.resting.autoscaled:
             return bool(self.set_to) == bool(self.resting.replicas)

@@ -257,6 +257,7 @@ class Intended(TypedDict):
     starved: NotRequired[list[Starved]]
     rebalancing_helps: NotRequired[bool]
     lopsided: NotRequired[list[Starved]]
+    unclear: NotRequired[list[str]]
     names: list[IntendedName]
 
 

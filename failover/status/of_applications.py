@@ -192,6 +192,8 @@ def of_replicas(status: Status) -> Iterator[Condition]:
                 summary="",
                 rank=Rank.NONE,
             )
+        for number, text in enumerate(intended.get("unclear", ()) if intended else (), 1):
+            yield Condition.of("unclear-replicas", f"{name}/{number}", sentence=text)
         for number, text in enumerate(waiting_notes([item]), 1):
             yield Condition.of("cannot-start", f"{name}/{number}", sentence=text)
     for row in status.get("owed", ()):

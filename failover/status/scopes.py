@@ -7,7 +7,7 @@ from failover.status.condition import Condition
 from failover.status.document import Status
 from failover.status.outages import domains_of
 
-OF_APPLICATIONS = frozenset({"clients-fail", "not-ready", "uneven", "cannot-start"})
+OF_APPLICATIONS = frozenset({"clients-fail", "not-ready", "uneven", "cannot-start", "unclear-replicas"})
 """Their subject begins with an application."""
 OF_NO_PLACE = (
     "vantage",

@@ -272,6 +272,7 @@ TABLE: Mapping[str, Kind] = {
         present=False,
     ),
     "cannot-start": Kind(INFO, Rank.NONE, NOTE, "not-enough-room", present=False),
+    "unclear-replicas": Kind(INFO, Rank.NONE, NOTE, "differences", present=False),
     "owed": Kind(INFO, Rank.NONE, NOTE, "differences"),
     "set-back": Kind(
         PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="workload.taken-back", present=False

@@ -3,11 +3,19 @@
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.policy import OnShortage
+from failover.status.conditions import conditions_of
 from failover.status.off_target import intended_beside_ready
 from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
+from tests.support.twin_fleet import TwinFleet
+
+
+def conditions(fleet: TwinFleet) -> set[str]:
+    """The codes of all conditions, with the notes."""
+    assert fleet.controller is not None
+    return {one.code for one in conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())}
 
 
 def test_stuck_replicas_page_while_clients_fail_and_a_sync_moves_them() -> None:
@@ -45,6 +53,56 @@ def test_replicas_of_ours_that_the_journal_does_not_know_are_a_surplus() -> None
         await start(fleet, "sync")
         await ended(fleet)
         assert wanted(fleet) == [6, 7, 6]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_gitops_tool_that_starts_too_few_replicas_in_a_drained_cluster_changes_no_baseline() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await start(fleet, "drain", domain="region/west")
+        await ended(fleet)
+        fleet.clusters["west-1"].set_replicas(WEB, 2, "argocd-controller", whole_object=True)
+        await fleet.until(lambda: "unclear-replicas" in conditions(fleet), seconds=60)
+        await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        await ended(fleet)
+        assert wanted(fleet) == [6, 6, 6]
+        await fleet.until(lambda: "unclear-replicas" not in conditions(fleet), seconds=60)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_person_who_sets_our_number_again_before_any_inventory_sets_the_baseline() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await start(fleet, "drain", domain="region/west")
+        await ended(fleet)
+        assert wanted(fleet) == [9, 9, 0]
+        for replicas in (10, 9):
+            fleet.clusters["north-1"].set_replicas(WEB, replicas, "kubectl")
+        await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        await ended(fleet)
+        assert wanted(fleet) == [9, 6, 6]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_workload_that_is_deleted_during_a_move_and_restored_later_keeps_its_baseline() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await start(fleet, "drain", domain="region/west")
+        await ended(fleet)
+        backup = fleet.clusters["north-1"].workloads.pop(WEB)
+        await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        await ended(fleet)
+        fleet.clusters["north-1"].workloads[WEB] = backup
+        await fleet.until(lambda: "surplus-replicas" in told(fleet)[1], seconds=120)
+        await start(fleet, "sync")
+        await ended(fleet)
+        assert wanted(fleet) == [6, 6, 6]
         await fleet.stop()
 
     run_virtual(story())

@@ -11,6 +11,7 @@ from failover.execution.runs.external_changes import with_later_scales
 from failover.model.ids import RunId
 from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
 from failover.model.policy import WorkloadRef
+from failover.model.replica_owner import LastWrite
 from failover.model.steps import ScaleField, ScaleStep
 from tests.execution.test_stopped_writers import START
 from tests.execution.worlds import NOW, SOUTH, WALL
@@ -27,7 +28,7 @@ def step(before: int, after: int, **changes: Any) -> ScaleStep:
 def later(state: WorkloadState, *steps: ScaleStep, landed_s: float = 5.0) -> WorkloadState:
     """The state of a cluster that was read at `NOW`, once these steps have landed so much later."""
     seen = ClusterInventory(cluster=SOUTH, uid="1", taken_mono=NOW.mono, workloads=(state,))
-    landed = [(RunId("run-1"), one, WALL + timedelta(seconds=landed_s)) for one in steps]
+    landed = [(RunId("run-1"), one, LastWrite(at=WALL + timedelta(seconds=landed_s))) for one in steps]
     changes: Any = SimpleNamespace(last=lambda: iter(landed))
     (after,) = with_later_scales({SOUTH: seen}, changes, NOW).get(SOUTH, seen).workloads
     return after

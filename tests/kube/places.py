@@ -64,6 +64,7 @@ def change(state: Any, after: int, uid: str, **changes: object) -> ScaleChange:
         before=state.wanted,
         after=after,
         resource_version=state.resource_version,
+        managers=state.managers,
     )
     return replace(made, **changes)  # type: ignore[arg-type]
 

@@ -268,10 +268,16 @@ async def test_a_value_that_another_manager_took_back_names_that_manager(place: 
     before = await ready(place.least, 2)
     await place.least.scale(permit(7), change(before, 4, ""))
     await ready(place.least, 4)
-    await asyncio.sleep(1.1)  # managedFields carry whole seconds
     await place.scale_as("kubectl-scale", 1)
     state = await ready(place.least, 1)
-    assert (state.wanted, state.managers[-1]) == (1, "kubectl-scale")
+    assert (state.wanted, state.managers) == (1, ("kubectl-scale",))
+
+
+async def test_the_same_number_changes_no_owner_and_a_scale_to_0_ends_all_ownership(place: Place) -> None:
+    await place.least.scale(permit(7), change(await ready(place.least, 2), 3, ""))
+    for replicas, managers in ((3, ("failover-e7",)), (0, ()), (2, ())):
+        await place.scale_as("kubectl", replicas)
+        assert (await ready(place.least, replicas)).managers == managers
 
 
 async def test_an_autoscalers_limits_move_as_far_as_the_plan_says(place: Place) -> None:

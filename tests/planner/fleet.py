@@ -335,7 +335,7 @@ class World:
         states = []
         for item in old.workloads:
             if item.ref == step.workload and step.field == "replicas":
-                item = replace(item, wanted=step.after, ready=step.after)
+                item = replace(item, wanted=step.after, ready=step.after, managers=("failover-e1",))
             elif item.ref == step.workload:
                 autoscaler = Autoscaler(
                     name=step.autoscaler,
@@ -343,6 +343,7 @@ class World:
                     max_replicas=step.autoscaler_max
                     or (item.autoscaler.max_replicas if item.autoscaler else 0),
                     resource_version="2",
+                    managers=("failover-e1",),
                 )
                 wanted = max(item.wanted, step.after) if item.wanted else 0
                 item = replace(item, autoscaler=autoscaler, wanted=wanted, ready=wanted)

@@ -182,14 +182,16 @@ def test_a_cname_returns_in_one_step() -> None:
 
 def test_replicas_that_somebody_set_back_do_not_count_as_ours() -> None:
     world = drained()
-    world.hold("east", state(ref(), 7)).hold("north", state(ref(), 4))
+    world.hold("east", state(ref(), 7, managers=("kubectl",))).hold(
+        "north", state(ref(), 4, managers=("helm",))
+    )
     made = back(world)
     assert totals(made)["east"] == (7, 7)
     assert totals(made)["north"] == (4, 4)
 
 
 def test_a_number_that_a_person_sets_during_a_move_replaces_the_record() -> None:
-    world = drained().hold("east", state(ref(), 20))
+    world = drained().hold("east", state(ref(), 20, managers=("kubectl",)))
     assert totals(back(world))["east"] == (20, 20)
 
 

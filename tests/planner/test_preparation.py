@@ -97,7 +97,7 @@ def test_what_stood_in_for_a_cluster_that_nobody_looked_at_is_taken_over_once() 
 
 
 def test_what_was_prepared_goes_and_a_number_that_somebody_set_since_stays() -> None:
-    made = ended(prepared(World(demands=NEEDS_18)).hold("north", state(ref(), 10)))
+    made = ended(prepared(World(demands=NEEDS_18)).hold("north", state(ref(), 10, managers=("kubectl",))))
     assert totals(made) == {"east": (9, 6), "north": (10, 10), "west": (6, 6)}
     assert made.undoes == ("prepa-1",)
     assert made.ends_preparation

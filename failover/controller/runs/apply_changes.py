@@ -247,7 +247,7 @@ def recorded(context: Context, intent: Intent, effect: Effect) -> EffectRecorded
         detail=effect.detail,
         not_before=context.now().wall + wait if wait else None,
         object_uid=effect.object.uid if effect.object is not None else "",
-        object_version=effect.object.resource_version if effect.object is not None else "",
+        object_version=effect.version,
     )
 
 

@@ -194,6 +194,7 @@ class ScaleSteps:
             resource_version=autoscaler.resource_version if autoscaler else state.resource_version,
             autoscaler=autoscaler.name if autoscaler else "",
             autoscaler_max=step.autoscaler_max,
+            managers=autoscaler.managers if autoscaler else state.managers,
         )
 
     def _completed(self, intent: Intent, effect: Effect) -> list[Entry]:

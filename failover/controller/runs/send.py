@@ -36,7 +36,7 @@ from failover.model.permit import Permit
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Effect:
     """The effect of a change. `retry_after_s`: the pause that the target asks for; `object`: a Kubernetes object
-    after the change; `permit`: the permit that it was sent under.
+    after the change; `version`: the resourceVersion of that object, or of a scaled one; `permit`: the permit that it was sent under.
     """
 
     result: EffectResult
@@ -44,6 +44,7 @@ class Effect:
     after: str = ""
     retry_after_s: float | None = None
     object: ObjectState | None = None
+    version: str = ""
     permit: Permit | None = None
 
 
@@ -78,7 +79,9 @@ async def _send_scale(context: Context, permit: Permit, change: ScaleChange) -> 
     state = await cluster.scale(permit, change)
     context.observed.own_writes.note(ClusterName(change.cluster), state, context.now().mono)
     context.observed.note_workloads(ClusterName(change.cluster), [state])
-    return Effect(result=EffectResult.APPLIED, after=f"replicas={change.after}")
+    scaled = state.autoscaler if change.autoscaler else state
+    version = scaled.resource_version if scaled is not None else ""
+    return Effect(result=EffectResult.APPLIED, after=f"replicas={change.after}", version=version)
 
 
 async def _send_fence(context: Context, permit: Permit, change: RaiseFence) -> Effect:
@@ -143,7 +146,7 @@ async def _send_object(context: Context, permit: Permit, change: ObjectChange) -
     context.changes.note(change.cluster, context.now().mono)
     state = await cluster.apply_object(permit, change, body)
     word = "changed" if change.uid else "created"
-    return Effect(result=EffectResult.APPLIED, after=word, object=state)
+    return Effect(result=EffectResult.APPLIED, after=word, object=state, version=state.resource_version)
 
 
 def _not_open(target: str) -> Effect:

@@ -1,6 +1,6 @@
 """Refuses a reading of workloads that is older than a change of ours, as from a lagging cache before an API server.
 
-Such a reading looks like a person who has set the replicas back.
+A step that relied on such a reading would repeat its change, or count replicas that it has removed.
 """
 
 from collections.abc import Iterable
@@ -9,9 +9,7 @@ from failover.model.errors import Unavailable
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import WorkloadRef
-
-LAG_MAX_S = 120.0
-"""After this time an older version counts: a cluster that was restored from a backup keeps it."""
+from failover.model.replica_owner import CACHE_LAG_MAX
 
 
 class OwnWrites:
@@ -29,7 +27,7 @@ class OwnWrites:
         for state in states if self._written else ():
             version, at_mono = self._written.get((cluster, state.ref), (0, 0.0))
             behind = state.resource_version.isdecimal() and int(state.resource_version) < version
-            if behind and 0 <= began_mono - at_mono < LAG_MAX_S:
+            if behind and 0 <= began_mono - at_mono < CACHE_LAG_MAX.total_seconds():
                 raise Unavailable(
                     f"it answers with a state of {state.ref} from before our last change", target=cluster
                 )

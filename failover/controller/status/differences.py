@@ -133,6 +133,7 @@ def _intended(found: Intended) -> document.Intended:
         starved=list(map(_starved, found.starved)),
         rebalancing_helps=found.rebalancing_helps,
         lopsided=list(map(_starved, found.lopsided)),
+        unclear=list(found.unclear),
         names=names,
     )
 

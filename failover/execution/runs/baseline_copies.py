@@ -9,6 +9,7 @@ from failover.model.codec import canonical_json
 from failover.model.ids import ClusterName, RunId, StepId
 from failover.model.journal import BaselinesRecovered, Run, StepProgress, StepState
 from failover.model.policy import Policy, WorkloadRef
+from failover.model.replica_owner import LastWrite
 from failover.model.resting import RestingRecord, RestingRecords, RestingReplicas
 from failover.model.text import some
 
@@ -64,7 +65,9 @@ def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[Clust
             run=baselines.run,
             set_to=one.set_to,
             limits=one.limits,
-            changed_at=written_at,
+            since=written_at,
+            replicas_write=LastWrite(at=written_at),
+            minimum_write=LastWrite(at=written_at, number=one.limits.minimum_set) if one.limits else None,
         )
         for name, one in baselines.clusters.items()
     }

@@ -9,19 +9,19 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from failover.execution.runs.resting_records import last_write
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.ids import ClusterName, RunId
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
 from failover.model.policy import WorkloadRef
+from failover.model.replica_owner import OUR_MANAGER, LastWrite, Owner, SeenNumber, owner_of
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
 
-OURS = "failover"
-"""Our field manager for objects. That for replicas adds its epoch."""
-LandedScale = tuple[RunId, ScaleStep, datetime]
-"""A change of replicas that reached its cluster: the run, its step, and when."""
+LandedScale = tuple[RunId, ScaleStep, LastWrite]
+"""A change of replicas that reached its cluster: the run, its step, and the time and version of the write."""
 WATCHED = timedelta(hours=1)
 """A later change is a new decision of somebody, and not a reaction to the run."""
 
@@ -72,7 +72,7 @@ class ScaleChanges:
                 progress = run.steps[step.id]
                 if progress.result is not None and progress.result.landed:
                     key = (step.cluster, step.workload, step.field)
-                    self._landed.setdefault(key, []).append((run.id, step, progress.since))
+                    self._landed.setdefault(key, []).append((run.id, step, last_write(step, progress)))
                 if progress.state is StepState.INTENDED:
                     self.unsettled.add((step.cluster, step.workload))
 
@@ -86,7 +86,7 @@ class ScaleChanges:
         oldest = wall - WATCHED
         for changes in self._landed.values():
             for change in reversed(changes):
-                if change[2] >= oldest:
+                if change[2].at >= oldest:
                     yield change
                     break
 
@@ -100,8 +100,8 @@ def with_later_scales(
     """
     later = [
         step
-        for _, step, at in changes.last()
-        if (seen := inventories.get(step.cluster)) is not None and at > now.wall_of(seen.taken_mono)
+        for _, step, write in changes.last()
+        if (seen := inventories.get(step.cluster)) is not None and write.at > now.wall_of(seen.taken_mono)
     ]
     found = _with_added(inventories, later)
     for step in (one for one in later if one.field is ScaleField.REPLICAS and one.after < one.before):
@@ -165,15 +165,17 @@ def find_overwritten_scales(
     """
     found = []
     by_cluster = {seen.cluster: seen for seen in inventories}
-    for run, step, at in changes.latest(now.wall):
+    for run, step, write in changes.latest(now.wall):
         cluster, ref = step.cluster, step.workload
         seen = by_cluster.get(cluster)
         state = seen.workload(ref) if seen is not None else None
-        if seen is None or state is None or (other := set_back(step, state)) is None:
+        if seen is None or state is None:
+            continue
+        if (other := set_back(step, state, write, now.wall_of(seen.taken_mono))) is None:
             continue
         if other.value > max(step.before, step.after):
             continue  # more than there was before the run: a new decision
-        if (cluster, ref) not in changes.unsettled and now.wall_of(seen.taken_mono) > at:
+        if (cluster, ref) not in changes.unsettled:
             found.append(
                 OverwrittenScale(
                     run=run,
@@ -188,8 +190,12 @@ def find_overwritten_scales(
     return tuple(sorted(found, key=lambda item: (item.cluster, str(item.workload), item.what)))
 
 
-def set_back(step: ScaleStep, state: WorkloadState) -> SetBack | None:
-    """What somebody else has changed against a step that landed; None if nothing. `state`: read after the step.
+def set_back(
+    step: ScaleStep, state: WorkloadState, write: LastWrite | None = None, read_at: datetime | None = None
+) -> SetBack | None:
+    """What somebody else has changed against a step that landed; None if nothing.
+
+    `write`: the step's own. Without it, the caller has to know that `state` was read after the step.
 
     An autoscaler changes replicas as it likes, but never to less than its minimum: that was somebody else.
     """
@@ -199,6 +205,8 @@ def set_back(step: ScaleStep, state: WorkloadState) -> SetBack | None:
     if step.field is ScaleField.AUTOSCALER_MIN:
         if scaler is None or not _against(step, scaler.min_replicas):
             return None
+        if owner_of(SeenNumber.minimum_of(scaler, read_at), step.after, write) is Owner.STALE:
+            return None
         what = f"{limit_fields(scaler.name)[0]} of {autoscaler_text(state.ref.namespace, scaler.name)}"
         who = scaler.owner or other_manager(scaler.managers)
         return SetBack(manager=who, what=what, value=scaler.min_replicas)
@@ -206,15 +214,18 @@ def set_back(step: ScaleStep, state: WorkloadState) -> SetBack | None:
         owner, changed = "", _against(step, state.wanted)
     else:
         owner, changed = scaler.owner, state.wanted < min(step.after, scaler.min_replicas)
-    created_anew = not state.wanted and bool(state.managers) and all(name == OURS for name in state.managers)
-    if not changed or created_anew:  # an apply of ours creates a workload with 0 replicas
+    if not changed:
+        return None
+    set_by = owner_of(SeenNumber.replicas_of(state, read_at), step.after, write)
+    created_anew = set_by is Owner.OURS and not state.wanted  # failover creates a workload with 0 replicas
+    if set_by is Owner.STALE or created_anew:
         return None
     return SetBack(manager=owner or other_manager(state.managers), what=str(state.ref), value=state.wanted)
 
 
 def other_manager(managers: Collection[str]) -> str:
     """The last field manager that is not failover. The API server may not name one."""
-    others = [name for name in managers if not name.startswith(OURS)]
+    others = [name for name in managers if not name.startswith(OUR_MANAGER)]
     return others[-1] if others else "another manager"
 
 

@@ -224,6 +224,7 @@ def _effected(run: Run, event: EffectRecorded, entry: JournalEntry) -> Run:
         not_before=event.not_before,
         since=entry.at,
         note=event.detail,
+        scaled_version=event.object_version if isinstance(run.plan.by_id.get(event.step), ScaleStep) else "",
     )
     return _with(run, event.step, progress)
 

@@ -10,23 +10,24 @@ from datetime import datetime
 from failover.execution.runs.fold import touched
 from failover.execution.runs.older_plans import resting_in_older_plan
 from failover.execution.runs.reservations import changed_applications
-from failover.model.changes import ScaleChange
+from failover.model.changes import EffectResult, ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RunId
-from failover.model.journal import Run, StepState
+from failover.model.journal import Run, StepProgress, StepState
 from failover.model.policy import WorkloadRef
+from failover.model.replica_owner import CACHE_LAG_MAX, LastWrite, Owner, SeenNumber, owner_of
 from failover.model.resting import OUTSIDE, FormerLimits, RestingRecord, RestingRecords, RestingReplicas
 from failover.model.steps import ScaleField, ScaleStep
 
 Records = dict[WorkloadRef, dict[ClusterName, RestingRecord]]
-Event = tuple[bool, datetime, Run, ScaleStep | None]
-"""Whether its result is still awaited, its time, and the step of a run; no step for the opening."""
+Event = tuple[datetime, Run, ScaleStep | None]
+"""The time at which a run opened, or at which one of its steps sent its write."""
 
 
 def fold_resting(runs: Iterable[Run], before: RestingRecords) -> RestingRecords:
     """The records after these runs. `before`: after all earlier ones."""
     found: Records = {ref: dict(some) for ref, some in before.items()}
     events = (event for one in runs for event in _events(one))
-    for *_, run, step in sorted(events, key=lambda event: event[:2]):
+    for _, run, step in sorted(events, key=lambda event: event[0]):
         if step is None:
             _record(found, run)
         elif (known := found.get(step.workload, {}).get(step.cluster)) is not None:
@@ -60,12 +61,18 @@ def _events(run: Run) -> Iterator[Event]:
     steps = run.steps.values()
     if run.state.final and steps and not any(one.state is StepState.DONE or touched(one) for one in steps):
         return
-    yield False, run.opened_at, run, None
+    yield run.opened_at, run, None
     for step in run.plan.scales:
-        if touched(progress := run.steps[step.id]) or _landed_unnoticed(run, step):
-            # A late read-back may find the minimum that a later run has set. The limits follow the order of sending.
-            sent_at = progress.intended_at if step.field is ScaleField.AUTOSCALER_MIN else None
-            yield progress.state is StepState.INTENDED, sent_at or progress.since, run, step
+        progress = run.steps[step.id]
+        if touched(progress) or _landed_unnoticed(run, step) or _may_have_landed(step, progress):
+            # Each write names the version that it replaces, so writes land in the order of sending. Answers may come much later.
+            yield progress.intended_at or progress.since, run, step
+
+
+def _may_have_landed(step: ScaleStep, progress: StepProgress) -> bool:
+    """Whether a write of replicas may have been taken for lost, because it was read back from a stale cache."""
+    retried = progress.attempts > 1 or progress.result is EffectResult.UNAVAILABLE
+    return step.field is ScaleField.REPLICAS and progress.intent is not None and retried
 
 
 def _landed_unnoticed(run: Run, step: ScaleStep) -> bool:
@@ -93,7 +100,7 @@ def _record(found: Records, run: Run) -> None:
                 new[row.workload] = {
                     name: one for name, one in known.items() if rows is None or _has_left(one)
                 }
-            new[row.workload][row.cluster] = _recorded(known.get(row.cluster), row, run.id)
+            new[row.workload][row.cluster] = _recorded(known.get(row.cluster), row, run)
     found |= new
 
 
@@ -102,70 +109,106 @@ def _has_left(record: RestingRecord) -> bool:
     return record.resting.placement == OUTSIDE and not record.resting.replicas
 
 
-def _recorded(known: RestingRecord | None, row: RestingReplicas, run: RunId) -> RestingRecord:
-    vanished = 0
-    if known is not None and not (row.replicas or row.derived):
-        vanished = known.vanished or (known.resting.replicas if row.found == 0 and known.set_to else 0)
-    if known is None or row.found is not None:
-        return RestingRecord(
-            resting=row,
-            run=run,
-            set_to=row.replicas if row.found is None else row.found,
-            replaced=known.set_to if known is not None and known.changed_at is not None else None,
-            replaced_limits=known.limits if known is not None else None,
-            vanished=vanished,
-        )
-    return replace(known, resting=row, run=run, unsure=(), vanished=vanished)
+def _recorded(known: RestingRecord | None, row: RestingReplicas, run: Run) -> RestingRecord:
+    """A number that the plan found replaces failover's own."""
+    if known is None:
+        return RestingRecord(resting=row, run=run.id, set_to=row.replicas if row.found is None else row.found)
+    if row.found is None:
+        return replace(known, resting=row, run=run.id, awaits_answer=False)
+    return RestingRecord(
+        resting=row,
+        run=run.id,
+        set_to=row.found,
+        replicas_write=_overwritten(known.replicas_write, run.opened_at),
+        minimum_write=_overwritten(known.minimum_write, run.opened_at),
+    )
+
+
+def _overwritten(write: LastWrite | None, at: datetime) -> LastWrite | None:
+    """The versions stay while a cache may lag behind them. Later they would only mislead, if etcd has been restored."""
+    if write is None:
+        return None
+    if at - write.at > CACHE_LAG_MAX:
+        return LastWrite(at=write.at, unanswered=write.unanswered)
+    return replace(write, number=None)
 
 
 def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
-    """A change reads the number that it replaces, and so finds what a person has set since the plan was made."""
+    """A step reads the number that it replaces, and so finds what a person has set since the plan was made."""
     progress = run.steps[step.id]
-    sent = progress.intent.change if progress.intent is not None else None
-    before = sent.before if isinstance(sent, ScaleChange) else step.before
     landed = (progress.result is not None and progress.result.landed) or _landed_unnoticed(run, step)
-    # A change that was under way while another landed has read a number from before that one.
-    overtaken = bool(known.changed_at and progress.intended_at and progress.intended_at < known.changed_at)
-    known = replace(known, changed_at=progress.since, since=known.since or progress.since)
-    if step.field is ScaleField.AUTOSCALER_MIN:
-        known, limits = (
-            replace(known, resting=replace(known.resting, autoscaled=True), replaced_limits=None),
-            _limits(known, step, before),
-        )
-        if landed:
-            return replace(known, limits=limits, unsure=())
-        return replace(known, limits=limits or known.limits, unsure=(before, step.after))
-    if (
-        isinstance(sent, ScaleChange)
-        and before
-        and not overtaken
-        and not known.resting.autoscaled
-        and before not in (known.set_to, known.replaced, *known.unsure)
-        and (before, step.after) != (step.before, known.set_to)  # a superseded run has sent the same change
-        and not _has_sent(run, step, before)
-    ):
-        known = replace(known, resting=replace(known.resting, replicas=before), set_to=before)
-    return (
-        replace(known, set_to=step.after, unsure=())
-        if landed
-        else replace(known, unsure=(before, step.after))
+    seen = _read_by(step, progress)
+    change = _with_minimum if step.field is ScaleField.AUTOSCALER_MIN else _with_replicas
+    known = change(known, run, step, seen, landed=landed)
+    return replace(known, since=known.since or progress.since, awaits_answer=touched(progress) and not landed)
+
+
+def _read_by(step: ScaleStep, progress: StepProgress) -> SeenNumber:
+    """The number that the step read just before it sent its own."""
+    sent = progress.intent.change if progress.intent is not None else None
+    if not isinstance(sent, ScaleChange):
+        return SeenNumber(number=step.before)
+    return SeenNumber(
+        number=sent.before, managers=sent.managers, version=sent.resource_version, at=progress.intended_at
     )
 
 
-def _has_sent(run: Run, step: ScaleStep, number: int) -> bool:
-    """Whether another step of the run has sent this number there. It may have met the same change of an earlier run."""
-    return any(
-        (one.cluster, one.workload, one.after) == (step.cluster, step.workload, number)
-        and run.steps[one.id].intent is not None
-        for one in run.plan.scales
+def last_write(step: ScaleStep, progress: StepProgress) -> LastWrite:
+    """The write of a step that has landed."""
+    return LastWrite(
+        at=progress.since,
+        number=step.after,
+        version=progress.scaled_version,
+        version_before=_read_by(step, progress).version,
     )
 
 
-def _limits(known: RestingRecord, step: ScaleStep, before: int) -> FormerLimits | None:
+def _unanswered(
+    earlier: LastWrite | None, step: ScaleStep, progress: StepProgress, owner: Owner
+) -> LastWrite:
+    """The write of a step that may have landed. `owner`: of the number that it would replace."""
+    write = replace(last_write(step, progress), number=None, unanswered=(step.after,))
+    if earlier is None:
+        return write
+    numbers = tuple(dict.fromkeys((*earlier.unanswered, step.after)))
+    if owner is Owner.STALE:
+        return replace(earlier, unanswered=numbers)
+    return replace(write, number=earlier.number if owner is Owner.OURS else None, unanswered=numbers)
+
+
+def _with_replicas(
+    known: RestingRecord, run: Run, step: ScaleStep, seen: SeenNumber, *, landed: bool
+) -> RestingRecord:
+    progress, earlier = run.steps[step.id], known.replicas_write
+    drained_from = known.resting.replicas if step.cluster in run.plan.sources else 0
+    owner = owner_of(seen, known.set_to, earlier, drained_from=drained_from)
+    if owner is Owner.PERSON and seen.number and not known.resting.autoscaled:
+        known = replace(known, resting=replace(known.resting, replicas=seen.number), set_to=seen.number)
+    if not landed:
+        return replace(known, replicas_write=_unanswered(earlier, step, progress, owner))
+    return replace(known, set_to=step.after, replicas_write=last_write(step, progress))
+
+
+def _with_minimum(
+    known: RestingRecord, run: Run, step: ScaleStep, seen: SeenNumber, *, landed: bool
+) -> RestingRecord:
+    progress, former, earlier = run.steps[step.id], known.limits, known.minimum_write
+    owner = owner_of(seen, known.expected_minimum, earlier)
+    if former is None or owner is Owner.PERSON:
+        written = earlier.number if earlier is not None and owner is Owner.STALE else None
+        minimum = seen.number if written is None else written
+        former = FormerLimits(minimum=minimum, minimum_set=minimum)
+    limits = _raised(former, step)
+    return replace(
+        known,
+        resting=replace(known.resting, autoscaled=True),
+        limits=limits if landed else limits or known.limits,
+        minimum_write=last_write(step, progress) if landed else _unanswered(earlier, step, progress, owner),
+    )
+
+
+def _raised(former: FormerLimits, step: ScaleStep) -> FormerLimits | None:
     """None once the former limits are back."""
-    former = known.limits or known.replaced_limits
-    if former is None or before not in (former.minimum_set, *known.unsure):
-        former = FormerLimits(minimum=before, minimum_set=before)
     if step.after <= former.minimum:
         return None
     if step.autoscaler_max is not None:

@@ -11,7 +11,7 @@ from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import Object, ObjectStore, timestamp
 from failover.lab.kubeapi.pod_status import new_pod, quota_failure, running, starting, unschedulable
 from failover.lab.kubeapi.rollouts import next_step, rollout_status, status_counts
-from failover.lab.kubeapi.server_side_apply import note_update
+from failover.lab.kubeapi.server_side_apply import note_scale
 
 DAEMONS = KINDS["apps", "daemonsets"]
 WORKLOADS = (*(kind for kind in KINDS.values() if kind.scale), DAEMONS)
@@ -158,7 +158,7 @@ class Kubelets:
         wanted = max(spec.get("minReplicas", 1), min(current, spec["maxReplicas"]))
         if current and wanted != current:
             after = {**item, "spec": {**item["spec"], "replicas": wanted}}
-            self.store.replace(kind, note_update(item, after, "kube-controller-manager", "scale"))
+            self.store.replace(kind, note_scale(item, after, "kube-controller-manager", "replicas"))
 
     def _reconcile(self, plural: str, namespace: str, name: str, *, now: float) -> None:
         kind = self._kinds[plural]

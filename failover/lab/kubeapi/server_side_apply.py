@@ -6,6 +6,7 @@ Pure. Results share parts with their input, so callers must not change them.
 from typing import Any
 
 from failover.kube.apply.field_owners import union, without
+from failover.kube.objects import managers_of
 from failover.lab.kubeapi.field_sets import (
     Fields,
     common,
@@ -91,6 +92,29 @@ def note_update(
             entries.append(rest)
     if changed or kept:
         entries.append(_entry(after, manager, "Update", subresource, union(kept, changed)))
+    return {**after, "metadata": {**after["metadata"], "managedFields": entries}}
+
+
+def note_scale(before: Object, after: Object, manager: str, field: str) -> Object:
+    """`after` with the managedFields that follow a write of `spec.<field>` through the `scale` subresource.
+
+    A real server tracks the owners on the Scale object. That object leaves out a 0, so nobody owns a 0. And the server begins no
+    tracking on an object without owners, so a number without an owner gets none.
+    """
+    tracked = after["spec"][field] and managers_of(before["metadata"], field)
+    return with_scaled_by(before, after, manager if tracked else None, field)
+
+
+def with_scaled_by(before: Object, after: Object, manager: str | None, field: str = "replicas") -> Object:
+    """`after` with `manager` as the only owner of a number that has changed; with None, nobody owns it."""
+    if (before.get("spec") or {}).get(field) == after["spec"][field]:
+        return after
+    if manager is not None:
+        return note_update(before, after, manager, "scale")
+    number: Fields = {"f:spec": {f"f:{field}": {}}}
+    entries = [
+        rest for entry in after["metadata"].get("managedFields") or () if (rest := _less(entry, number))
+    ]
     return {**after, "metadata": {**after["metadata"], "managedFields": entries}}
 
 

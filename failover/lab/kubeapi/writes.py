@@ -9,7 +9,7 @@ from failover.lab.kubeapi.built_in_rules import check, check_fields, with_defaul
 from failover.lab.kubeapi.kinds import Kind
 from failover.lab.kubeapi.objects import ApiError, Object, conflict, qualified
 from failover.lab.kubeapi.patches import json_patch, merge, strategic_merge
-from failover.lab.kubeapi.server_side_apply import ApplyConflict, apply, note_update
+from failover.lab.kubeapi.server_side_apply import ApplyConflict, apply, note_scale, note_update
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -117,6 +117,8 @@ def _updated(write: Write, before: Object) -> Object:
     after = _changed_part(write.kind, before, wanted, write.subresource)
     if write.subresource == "status":
         return after
+    if write.subresource == "scale":
+        return note_scale(before, after, write.manager, write.kind.replicas_field)
     return note_update(before, after, write.manager, write.subresource, keyed=not write.kind.custom)
 
 

@@ -68,6 +68,8 @@ class SimCluster(ClusterWorld):
         """By workload, oldest first: (time of the change, replicas wanted before it, replicas ready before it)."""
         self.scaled_by: list[tuple[float, WorkloadRef, int, str]] = []
         """Every change of replicas: its time, the workload, the new number, and the field manager."""
+        self.scaled_without_owner: set[tuple[float, WorkloadRef]] = set()
+        """The time and workload of those changes after which `managedFields` named no owner of the number."""
         self.stale_read_at = float("-inf")
         """When its API server last answered a read from a stale cache. Its reader cannot know the current state."""
         self.removed: set[ObjectRef] = set()
@@ -92,10 +94,14 @@ class SimCluster(ClusterWorld):
         workload = self.settle(ref)
         self.history[ref].append((self.clock.now().mono, workload.wanted, workload.ready))
 
-    def set_replicas(self, ref: WorkloadRef, replicas: int, manager: str) -> None:
+    def set_replicas(
+        self, ref: WorkloadRef, replicas: int, manager: str, *, whole_object: bool = False
+    ) -> None:
         self.remember(ref)
-        super().set_replicas(ref, replicas, manager)
+        super().set_replicas(ref, replicas, manager, whole_object=whole_object)
         self.scaled_by.append((self.clock.now().mono, ref, replicas, manager))
+        if not self.workloads[ref].managers:
+            self.scaled_without_owner.add((self.clock.now().mono, ref))
 
     def set_nodes(self, nodes: int, *, noticed_s: float = 0.0) -> None:
         for ref in self.workloads:

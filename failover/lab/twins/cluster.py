@@ -17,7 +17,7 @@ from failover.kube.fence import APPLICATION_LABEL
 from failover.lab.twins.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.twins.objects import TwinObjects, TwinRequests
 from failover.lab.twins.waiting_replicas import waiting_replicas
-from failover.lab.twins.workloads import ClusterFaults, TwinWorkload
+from failover.lab.twins.workloads import HPA_CONTROLLER, ClusterFaults, TwinWorkload
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
@@ -134,12 +134,17 @@ class ClusterWorld:
             known = self._states[ref] = values, WorkloadState(ref=ref, exists=True, **values)
         return known[1]
 
-    def set_replicas(self, ref: WorkloadRef, replicas: int, manager: str) -> None:
-        """Set the wanted replicas, as any client could. Only those that fit on the nodes become ready."""
+    def set_replicas(
+        self, ref: WorkloadRef, replicas: int, manager: str, *, whole_object: bool = False
+    ) -> None:
+        """Set the wanted replicas, as any client could. Only those that fit on the nodes become ready.
+
+        The client writes the `scale` subresource, like `kubectl scale`, or else the `whole_object`, like `kubectl apply`.
+        """
         workload = self.settle(ref)
-        workload.version += 1
-        workload.managers = (*(name for name in workload.managers if name != manager), manager)
-        workload.wanted = replicas
+        if replicas != workload.wanted:
+            workload.wanted, workload.version = replicas, workload.version + 1
+            workload.note_manager(manager, whole_object=whole_object)
         if workload.placed > replicas and self.stop_s:
             workload.stopping.append((self.clock.now().mono + self.stop_s, workload.placed - replicas))
         workload.shrink(replicas)
@@ -357,10 +362,10 @@ class TwinCluster:
             min_replicas=change.after,
             max_replicas=highest,
             resource_version=str(int(owner.resource_version) + 1),
-            managers=(*owner.managers, permit.field_manager),
+            managers=owner.managers if change.after == owner.min_replicas else (permit.field_manager,),
         )
         if 0 < workload.wanted < change.after:  # at 0 replicas, an autoscaler does nothing
-            world.set_replicas(change.workload, change.after, "horizontal-pod-autoscaler")
+            world.set_replicas(change.workload, change.after, HPA_CONTROLLER)
 
     async def compare_objects(
         self,

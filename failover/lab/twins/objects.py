@@ -10,13 +10,14 @@ from typing import Any
 from urllib.parse import parse_qs, unquote
 
 from failover.kube.connection.responses import error_of_response
+from failover.kube.objects import managers_of
 from failover.kube.pod_requests import template_requests
 from failover.lab.kubeapi.discovery import VERBS
 from failover.lab.kubeapi.kinds import CUSTOM, KINDS, Kind, defined_kinds
 from failover.lab.kubeapi.objects import ApiError, Object
-from failover.lab.kubeapi.server_side_apply import note_update
+from failover.lab.kubeapi.server_side_apply import with_scaled_by
 from failover.lab.kubeapi.writes import Write, after_write, created
-from failover.lab.twins.workloads import WorkloadHost
+from failover.lab.twins.workloads import HPA_CONTROLLER, WorkloadHost
 from failover.model.errors import NotFound
 from failover.model.inventory import Autoscaler
 from failover.model.objects import WORKLOAD_KINDS
@@ -128,8 +129,7 @@ class TwinObjects:
             item = {"apiVersion": "apps/v1", "kind": ref.object_kind, **made, "spec": {}}
         if (item["spec"]).get("replicas") != workload.wanted:
             after = {**item, "spec": {**item["spec"], "replicas": workload.wanted}}
-            manager = workload.managers[-1] if workload.managers else "kubectl"
-            item = note_update(item, after, manager, "scale")
+            item = with_scaled_by(item, after, workload.managers[-1] if workload.managers else None)
             self._items[key] = item
         return {**item, "metadata": {**item["metadata"], "resourceVersion": str(workload.version)}}
 
@@ -207,7 +207,7 @@ class TwinObjects:
             workload = world.add(ref, replicas, single_writer=ref.object_kind == "StatefulSet")
             workload.managers = (manager,)
         elif workload.wanted != replicas:
-            world.set_replicas(ref, replicas, manager)
+            world.set_replicas(ref, replicas, manager, whole_object=True)
         else:
             workload.version += 1
         workload.requests = template_requests((spec.get("template") or {}).get("spec") or {})
@@ -220,14 +220,17 @@ class TwinObjects:
         ref = WorkloadRef(object_kind=target["kind"], namespace=metadata["namespace"], name=target["name"])
         workload = self._world.workloads.get(ref)
         if workload is not None:
+            # Scale steps count the autoscaler's version up without the stored object, and a version never goes back.
+            scaled = int(workload.autoscaler.resource_version) if workload.autoscaler is not None else 0
             workload.autoscaler = Autoscaler(
                 name=metadata["name"],
                 min_replicas=spec.get("minReplicas", 1),
                 max_replicas=spec["maxReplicas"],
-                resource_version=metadata["resourceVersion"],
+                resource_version=str(max(int(metadata["resourceVersion"]), scaled + 1)),
+                managers=managers_of(metadata, "minReplicas"),
             )
             if 0 < workload.wanted < workload.autoscaler.min_replicas:
-                self._world.set_replicas(ref, workload.autoscaler.min_replicas, "horizontal-pod-autoscaler")
+                self._world.set_replicas(ref, workload.autoscaler.min_replicas, HPA_CONTROLLER)
 
     def delete(self, address: Address, options: Object) -> Object:
         """The answer to a request that deletes an object. Raises ApiError."""

@@ -8,6 +8,9 @@ from failover.model.inventory import Autoscaler, Resources
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 
+HPA_CONTROLLER = "horizontal-pod-autoscaler"
+"""It is a part of kube-controller-manager, and writes under that name."""
+
 
 @dataclass(slots=True)
 class TwinWorkload:
@@ -33,6 +36,14 @@ class TwinWorkload:
     def placed(self) -> int:
         """Replicas that are scheduled on a node, ready or not."""
         return self.ready + sum([count for _, count in self.starting])
+
+    def note_manager(self, manager: str, *, whole_object: bool) -> None:
+        """Record who has changed `wanted`, as an API server does in `managedFields`.
+
+        A write through the `scale` subresource leaves the number without an owner if it is 0, or if it had no owner before.
+        """
+        name = "kube-controller-manager" if manager == HPA_CONTROLLER else manager
+        self.managers = (name,) if whole_object or (self.wanted and self.managers) else ()
 
     def shrink(self, replicas: int) -> None:
         """Remove surplus replicas, the newest first."""
@@ -79,4 +90,6 @@ class WorkloadHost(Protocol):
 
     def add(self, ref: WorkloadRef, replicas: int, *, single_writer: bool = False) -> TwinWorkload: ...
 
-    def set_replicas(self, ref: WorkloadRef, replicas: int, manager: str) -> None: ...
+    def set_replicas(
+        self, ref: WorkloadRef, replicas: int, manager: str, *, whole_object: bool = False
+    ) -> None: ...

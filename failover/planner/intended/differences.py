@@ -28,6 +28,7 @@ from failover.planner.intended.replica_differences import (
     lopsided_clusters,
     of_replicas,
     starved_clusters,
+    unclear_replicas,
 )
 from failover.planner.intended.second_writers import of_second_writers
 from failover.planner.intended.versions import VERSION, intended_release, lacking_in, plan_renewal
@@ -56,6 +57,8 @@ class Intended:
     loads: Mapping[WorkloadRef, Load]
     rebalancing_helps: bool
     """A rebalancing would give more replicas to a cluster that has too few for its clients."""
+    unclear: tuple[str, ...]
+    """One sentence for each replica count that differs from its record and has no clear owner."""
     names: Mapping[DNSName, frozenset[str]]
     stopped: bool
     """It was deployed with `replicas: 0`, so no client is expected to be served."""
@@ -140,6 +143,7 @@ def _intended(
         and all(one.at_rest for one in targets.values())
         and rebalancing_helps(fleet, application, overloaded, room),
         lopsided=tuple(lopsided_clusters(fleet, application, targets)),
+        unclear=tuple(unclear_replicas(targets)),
         clusters=tuple(sorted(serving.union(+target))),
         version=release.version if release is not None else "",
         replicas={

@@ -72,6 +72,18 @@ def lopsided_clusters(fleet: FleetView, application: Application, targets: Targe
                 yield Starved(cluster=name, ready=resting[name], needed=ceil(needed), stuck=False)
 
 
+def unclear_replicas(targets: Targets) -> Iterator[str]:
+    """Describes each replica count that may or may not be a person's decision, and that therefore changes no baseline."""
+    for ref, target in targets.items():
+        for name, one in target.replicas.clusters.items():
+            if one.unclear and one.current != one.resting:
+                yield (
+                    f"{ref} has {counted(one.current, 'replica')} in {name}, and it is unclear whether a person chose that "
+                    f"number, so its baseline there stays {one.resting}; to change the baseline, set another number with "
+                    "`kubectl scale`"
+                )
+
+
 def of_replicas(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:
     """`targets`: those that a `sync` would reach."""
     name, sync = application.name, f"failover sync {application.name}"

@@ -2,12 +2,14 @@
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 
 from msgspec import Struct, structs
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
 from failover.model.policy import Application, Workload
+from failover.model.replica_owner import Owner, SeenNumber, is_set_by_us, owner_of
 from failover.model.resting import (
     OUTSIDE,
     FormerLimits,
@@ -18,9 +20,6 @@ from failover.model.resting import (
     Spares,
 )
 from failover.model.time import Now
-
-OUR_MANAGER = "failover"
-"""Begins the name of each of our field managers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,6 +40,8 @@ class ClusterReplicas(Struct, frozen=True, kw_only=True):
     limits: FormerLimits | None = None
     by_person: bool = False
     """A person has set the number since it was recorded."""
+    unclear: bool = False
+    """The number differs from the record, and the evidence does not show who set it. The baseline stays."""
 
     @property
     def added(self) -> int:
@@ -71,61 +72,70 @@ def cluster_replicas(
     )
     if seen is None or state is None:
         return kept
-    outdated = _is_outdated(seen, record, now)
-    away = (cluster, application) in moves.away
-    if state.autoscaler is not None:
-        kept = kept if outdated else _with_minimum(kept, record, state.autoscaler)
+    away, read_at = (cluster, application) in moves.away, now.wall_of(seen.taken_mono)
+    owner = _owner_of_replicas(record, state, read_at, away=away)
+    if state.autoscaler is None:
+        return _without_autoscaler(kept, record, state, owner, away=away)
+    kept = _with_minimum(kept, record, SeenNumber.minimum_of(state.autoscaler, read_at))
+    if state.wanted:
         return _autoscaled(kept, record, state, state.autoscaler, away=away)
-    if outdated or state.wanted in (record.set_to, *record.unsure):
-        settled = outdated or state.wanted == record.set_to
-        return structs.replace(
-            kept, current=state.wanted, found=kept.found if settled else state.wanted, limits=None
-        )
-    kept = structs.replace(kept, current=state.wanted, found=state.wanted, limits=None)
-    if record.vanished and record.changed_at is None and state.wanted and is_ours(state.managers):
-        return structs.replace(kept, resting=record.vanished)
-    # Stopping the duplicates of a cluster that was left sets no number to return to, and manifests bring a deleted workload back.
-    stopped = not state.wanted and (away or (not state.exists and workload.released is not None))
-    divided_unseen = record.resting.unread and record.resting.derived and record.changed_at is None
-    if (
-        stopped
-        or divided_unseen
-        or (is_ours(state.managers) and (record.set_to or record.changed_at or record.replaced))
-    ):
+    stays = away or not record.set_to or owner not in (Owner.PERSON, Owner.AUTOSCALER, Owner.UNCHANGED)
+    found = 0 if record.set_to and kept.limits is None and owner is not Owner.STALE else kept.found
+    return structs.replace(kept, resting=kept.resting if stays else 0, current=0, found=found)
+
+
+def _owner_of_replicas(
+    record: RestingRecord, state: WorkloadState, read_at: datetime, *, away: bool
+) -> Owner:
+    seen, drained_from = SeenNumber.replicas_of(state, read_at), record.resting.replicas if away else 0
+    return owner_of(seen, record.set_to, record.replicas_write, drained_from=drained_from)
+
+
+def _without_autoscaler(
+    kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, owner: Owner, *, away: bool
+) -> ClusterReplicas:
+    """A person's number becomes the baseline. So does the first number of a workload whose baseline was not known."""
+    row, differs = record.resting, state.wanted != record.set_to
+    kept = structs.replace(kept, current=state.wanted, limits=None)
+    if owner is Owner.STALE:
         return kept
-    waived = max(0, record.set_to - kept.resting) if state.exists and not away else 0
-    return structs.replace(kept, resting=state.wanted, waived=kept.waived + waived, by_person=True)
+    # A deleted autoscaler may come back from a backup with the raised limits, so the record has to keep the former ones.
+    if differs and record.limits is None:
+        kept = structs.replace(kept, found=state.wanted)
+    if row.unread and row.derived and record.since is None:
+        return kept  # the baseline follows from a total, and the cluster has not got it yet
+    if (row.missing or row.unread) and state.wanted and not record.set_to and record.since is None:
+        return structs.replace(kept, resting=state.wanted, by_person=True)
+    # Stopping the duplicates of a cluster that was left sets no number to return to.
+    if owner is not Owner.PERSON or (away and not state.wanted):
+        return structs.replace(kept, unclear=owner is Owner.AMBIGUOUS and differs and state.exists)
+    waived = kept.waived + (0 if away else max(0, record.set_to - kept.resting))
+    return structs.replace(kept, resting=state.wanted, found=state.wanted, waived=waived, by_person=True)
 
 
 def _only_found(record: RestingRecord) -> int | None:
     """The number that an earlier plan found, and no change has followed. A plan repeats it: that run may end without a record."""
-    untouched = record.changed_at is None and record.replaced is None and record.replaced_limits is None
-    return record.resting.found if untouched and not record.resting.autoscaled else None
+    return record.resting.found if record.since is None and not record.resting.autoscaled else None
 
 
-def is_ours(managers: tuple[str, ...]) -> bool:
-    """Whether failover wrote the number last. An API server may name no manager."""
-    return bool(managers) and managers[-1].startswith(OUR_MANAGER)
-
-
-def _with_minimum(kept: ClusterReplicas, record: RestingRecord, autoscaler: Autoscaler) -> ClusterReplicas:
+def _with_minimum(kept: ClusterReplicas, record: RestingRecord, seen: SeenNumber) -> ClusterReplicas:
     """A minimum that a person has set replaces the former one."""
-    limits = kept.limits
-    if limits is None or autoscaler.min_replicas == limits.minimum_set:
+    if kept.limits is None:
         return kept
-    if autoscaler.min_replicas in record.unsure or is_ours(autoscaler.managers):
-        return structs.replace(kept, limits=replace(limits, minimum_set=autoscaler.min_replicas))
-    return structs.replace(kept, limits=None, found=record.set_to, waived=kept.waived + max(0, kept.added))
+    owner = owner_of(seen, record.expected_minimum, record.minimum_write)
+    if owner is Owner.STALE:
+        return kept
+    if owner is Owner.PERSON:
+        return structs.replace(
+            kept, limits=None, found=record.set_to, waived=kept.waived + max(0, kept.added)
+        )
+    return structs.replace(kept, limits=replace(kept.limits, minimum_set=seen.number))
 
 
 def _autoscaled(
     kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, autoscaler: Autoscaler, *, away: bool
 ) -> ClusterReplicas:
     """The autoscaler follows the load, so only its minimum is ours, and the start of a workload that rested at 0."""
-    if not state.wanted:
-        ours = away or not record.set_to
-        found = 0 if record.set_to and kept.limits is None else kept.found
-        return structs.replace(kept, resting=kept.resting if ours else 0, current=0, found=found)
     if kept.limits is not None:
         return structs.replace(kept, current=max(kept.resting, autoscaler.min_replicas, 1))
     if not record.resting.autoscaled and kept.resting < record.set_to <= autoscaler.min_replicas:
@@ -171,19 +181,15 @@ def unexplained(
         if seen is None or state is None or state.autoscaler is not None:
             continue
         if record is None:
-            if workload.released is not None and state.wanted and is_ours(state.managers):
+            if workload.released is not None and state.wanted and is_set_by_us(state):
                 return True
         elif record.resting.placement == OUTSIDE:
             return state.wanted == record.set_to and (record.set_to != 0 or record.resting.derived)
-        elif (
-            state.wanted != record.set_to and is_ours(state.managers) and not _is_outdated(seen, record, now)
+        elif state.wanted != record.set_to and (
+            _owner_of_replicas(record, state, now.wall_of(seen.taken_mono), away=False) is Owner.OURS
         ):
             return True
     return False
-
-
-def _is_outdated(seen: ClusterInventory, record: RestingRecord, now: Now) -> bool:
-    return record.changed_at is not None and now.wall_of(seen.taken_mono) <= record.changed_at
 
 
 def spare_replicas(

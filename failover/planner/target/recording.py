@@ -132,6 +132,7 @@ def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) ->
         state, known = fleet.read_state(name, ref), records.get(name)
         stands = state is None or (one.found is None and state.autoscaler is not None)
         keeps_one = ref in fleet.residents and state is not None and state.wanted > 0
+        absent = not state.exists if state is not None else known is not None and known.resting.missing
         yield RestingReplicas(
             application=application.name,
             workload=ref,
@@ -145,4 +146,5 @@ def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) ->
             derived=item.derived,
             autoscaled=known.resting.autoscaled if stands and known else bool(state and state.autoscaler),
             unread=state is None and (known is None or known.resting.unread),
+            missing=absent and not one.resting and item.workload.released is None,
         )

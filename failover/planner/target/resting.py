@@ -7,13 +7,14 @@ from msgspec import structs
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.replica_owner import is_set_by_us
 from failover.model.resting import UNDIVIDED
 from failover.planner.databases.beside import STANDBY_GROUPS
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
 from failover.planner.objects.residents import companions, is_resident
 from failover.planner.target.capacity import within_capacity
-from failover.planner.target.cluster_replicas import ClusterReplicas, is_ours, replicas_by_cluster
+from failover.planner.target.cluster_replicas import ClusterReplicas, replicas_by_cluster
 from failover.planner.target.division import divided, filled, placement_digest
 from failover.planner.together.groups import Group, groups_of, runs_in_each
 
@@ -113,9 +114,9 @@ def _with_wiped(fleet: FleetView, application: Application, item: WorkloadReplic
     gone = {name for name, state in empty.items() if not state.exists}
     if written <= item.total and not gone:
         return item
-    wiped = gone | {name for name, state in empty.items() if is_ours(state.managers)}
+    wiped = gone | {name for name, state in empty.items() if is_set_by_us(state)}
     shares = divided(written, workload, {}, {}) if wiped else {}
-    by_people = (name for name, state in states.items() if gone and not is_ours(state.managers))
+    by_people = (name for name, state in states.items() if gone and not is_set_by_us(state))
     written += sum(max(0, item.at(name).resting - shares.get(name, 0)) for name in by_people)
     rules = [
         replace(rule, max_replicas=shares[rule.cluster])
@@ -172,7 +173,7 @@ def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
     placed = {rule.cluster for rule in item.workload.placement}
     digests = {one.resting.placement for name, one in records.items() if name in placed}
     unrecorded = (fleet.read_state(name, item.workload.ref) for name in placed - records.keys())
-    came_back = any(state is None or (state.wanted and is_ours(state.managers)) for state in unrecorded)
+    came_back = any(state is None or (state.wanted and is_set_by_us(state)) for state in unrecorded)
     if (came_back or UNDIVIDED in digests) and (written := written_total(fleet, item.workload)) is not None:
         return written
     if has_unknown_total(fleet, item):

@@ -155,6 +155,7 @@ class Stage:
     wanted: Counter[Place] = field(default_factory=Counter)
     ready: Counter[Place] = field(default_factory=Counter)
     minimums: dict[Place, int] = field(default_factory=dict)
+    managers: dict[Place, tuple[str, ...]] = field(default_factory=dict)
     stuck: set[Place] = field(default_factory=set)
     behind_probe: set[Place] = field(default_factory=set)
     published: dict[str, set[str]] = field(default_factory=dict)
@@ -189,6 +190,7 @@ class Stage:
         for part, number in zip(self.apps[0].parts, replicas, strict=True):
             place = (cluster, self.apps[0].ref(part))
             self.wanted[place] = self.ready[place] = number
+            self.managers[place] = ("kubectl",)
         return self
 
     # -- what people and automation do ---------------------------------------------------------------------------------
@@ -318,6 +320,7 @@ class Stage:
             wanted=wanted,
             ready=ready,
             on_nodes=wanted,
+            managers=self.managers.get(place, ()),
             requests=units(part.size),
             waiting=(crashing,) if ready < wanted else (),
             autoscaler=Autoscaler(name=part.name, min_replicas=least, max_replicas=99, resource_version="1")
@@ -397,6 +400,7 @@ class Stage:
             self.minimums[place] = after
             after = after if self.wanted[place] else 0
         self.wanted[place], self.ready[place] = after, min(after, self.ready[place])
+        self.managers[place] = ("failover-e1",)
         if step.after == 0 and step.workload in app.needed and not part.writer:
             assert step.cluster not in self.published.get(app.name, ()), (
                 f"{step.id} tears a published cluster"

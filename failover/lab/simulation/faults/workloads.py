@@ -102,7 +102,7 @@ async def restore_replicas(world: SimulatedWorld, name: ClusterName) -> None:
         await world.clock.sleep(3.0)
         for ref, count in wanted.items():
             if ref in cluster.workloads and cluster.workloads[ref].wanted != count:
-                cluster.set_replicas(ref, count, "argocd")
+                cluster.set_replicas(ref, count, "argocd", whole_object=True)
 
 
 @fault("object-deleted", "workloads")

@@ -1,0 +1,155 @@
+"""Decides who set a replica count, or an autoscaler's minimum, from the evidence of the API server and the journal.
+
+The API server gives two pieces of evidence:
+
+* `metadata.managedFields` names the field managers that own the number. A write that changes the number makes its sender the only
+  owner. A write of the same number changes nothing, except that a server-side apply becomes a further owner.
+* `metadata.resourceVersion` grows with every write, also when an object is deleted and created again. It shows whether an
+  inventory is older than a write of failover.
+
+A number often has no owner. A write of 0 through the `scale` subresource removes all owners, and later writes through that
+subresource add none. The journal decides then: failover records every number before it sends it.
+"""
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import StrEnum
+
+from failover.model.inventory import Autoscaler, WorkloadState
+
+OUR_MANAGER = "failover"
+"""Begins the names of failover's field managers: `failover` applies objects, and `failover-e7` scales them in epoch 7."""
+AUTOSCALERS = ("kube-controller-manager", "keda")
+"""The field managers of the HorizontalPodAutoscaler controller and of KEDA begin with these words."""
+RESTORE_TOOLS = ("velero",)
+GITOPS_TOOLS = ("argocd", "kustomize-controller", "helm-controller")
+CACHE_LAG_MAX = timedelta(seconds=120)
+"""No cache lags longer. An older version after this time means that the cluster's etcd was restored from a backup."""
+
+
+class Owner(StrEnum):
+    """Who set a number. Only a person's number changes the baseline replicas."""
+
+    OURS = "ours"
+    PERSON = "person"
+    """A person, also through a tool such as Helm or Argo CD."""
+    AUTOSCALER = "autoscaler"
+    UNCHANGED = "unchanged"
+    """The number is the one that the last plan found and recorded."""
+    STALE = "stale"
+    """The inventory is older than failover's last write."""
+    AMBIGUOUS = "ambiguous"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SeenNumber:
+    """A replica count or an autoscaler's minimum, as an API server reported it at the time `at`."""
+
+    number: int
+    managers: tuple[str, ...] = ()
+    version: str = ""
+    at: datetime | None = None
+    exists: bool = True
+    autoscaled: bool = False
+    """An autoscaler sizes the workload. This is never true of a minimum."""
+
+    @staticmethod
+    def replicas_of(state: WorkloadState, at: datetime | None = None) -> "SeenNumber":
+        return SeenNumber(
+            number=state.wanted,
+            managers=state.managers,
+            version=state.resource_version,
+            at=at,
+            exists=state.exists,
+            autoscaled=state.autoscaler is not None,
+        )
+
+    @staticmethod
+    def minimum_of(autoscaler: Autoscaler, at: datetime | None = None) -> "SeenNumber":
+        return SeenNumber(
+            number=autoscaler.min_replicas,
+            managers=autoscaler.managers,
+            version=autoscaler.resource_version,
+            at=at,
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LastWrite:
+    """What the journal says about failover's last write of one number."""
+
+    at: datetime
+    number: int | None = None
+    """The number that was written. None if no write is known to have landed since a plan or a step found another number."""
+    version: str = ""
+    """The resourceVersion after the write. It is unknown without an answer, and in journals of earlier releases."""
+    version_before: str = ""
+    """The resourceVersion that the write named as its precondition."""
+    unanswered: tuple[int, ...] = ()
+    """The numbers that were sent after the last answered write. Each may have landed."""
+
+
+def owner_of(
+    seen: SeenNumber,
+    recorded: int | None = None,
+    write: LastWrite | None = None,
+    *,
+    drained_from: int = 0,
+) -> Owner:
+    """Who set the number in `seen`. The first row of the table that applies decides.
+
+    `recorded`: the number that the journal expects there; None without a record. `drained_from`: the baseline replicas, if the
+    application has been moved away from this cluster.
+    """
+    older = write is not None and _is_older(seen, write)
+    overdue = write is not None and seen.at is not None and seen.at - write.at > CACHE_LAG_MAX
+    as_recorded = seen.number == recorded
+    as_written = write is not None and as_recorded and seen.number == write.number
+    as_sent = write is not None and seen.number in write.unanswered
+    unordered = write is not None and not seen.version.isdecimal()
+
+    def owned_by(names: str | tuple[str, ...]) -> bool:
+        return any(manager.startswith(names) for manager in seen.managers)
+
+    table = (
+        # A cache lags behind failover's write, or etcd was restored to a time before it.
+        (older and not overdue, Owner.STALE),
+        (older, Owner.AMBIGUOUS),
+        # Nothing says who deleted a workload, or whether it will come back.
+        (not seen.exists, Owner.AMBIGUOUS),
+        # An autoscaler overwrites every other number, but leaves a workload at 0 alone.
+        (seen.autoscaled and seen.number > 0, Owner.AUTOSCALER),
+        # Further owners have only applied the same number afterwards.
+        (owned_by(OUR_MANAGER), Owner.OURS),
+        (not seen.managers and (as_written or as_sent), Owner.OURS),
+        (as_recorded and not as_written, Owner.UNCHANGED),
+        # The autoscaler has been deleted since, or KEDA has stopped an idle workload.
+        (owned_by(AUTOSCALERS), Owner.AUTOSCALER),
+        # A backup holds whichever number the workload had at that time.
+        (owned_by(RESTORE_TOOLS), Owner.AMBIGUOUS),
+        # A cluster without clients runs well on too few replicas, so nobody would notice a wrong number before the failback.
+        (owned_by(GITOPS_TOOLS) and 0 < seen.number < drained_from, Owner.AMBIGUOUS),
+        (not seen.managers and (recorded is None or unordered), Owner.AMBIGUOUS),
+    )
+    # Another manager owns the number, or it is newer than failover's last write and failover has not sent it.
+    return next((owner for applies, owner in table if applies), Owner.PERSON)
+
+
+def is_set_by_us(state: WorkloadState) -> bool:
+    """Whether the field managers alone show that failover set the replicas, or created the workload."""
+    seen = SeenNumber(number=state.wanted, managers=state.managers, exists=state.exists)
+    return owner_of(seen) is Owner.OURS
+
+
+def _is_older(seen: SeenNumber, write: LastWrite) -> bool:
+    """Whether the number was read before the write. Times decide only where the versions cannot."""
+    if _are_comparable(seen.version, write.version):
+        return int(seen.version) < int(write.version)
+    if _are_comparable(seen.version, write.version_before) and int(seen.version) <= int(write.version_before):
+        return True
+    return seen.at is not None and seen.at <= write.at
+
+
+def _are_comparable(first: str, second: str) -> bool:
+    """kube-apiserver counts versions in decimal numbers. An aggregated API server may use any text."""
+    return first.isdecimal() and second.isdecimal()
