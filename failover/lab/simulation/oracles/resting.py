@@ -23,10 +23,10 @@ from failover.model.policy import WorkloadRef
 from .base import Oracle, Runs
 from .intended import after_commands
 
-NO_PERSON = ("failover", MANAGER)
-"""The field managers that are ours, or an autoscaler's."""
+NO_PERSON = ("failover", MANAGER, RESTORED)
+"""The changes of failover, of an autoscaler, and of a restore from a backup."""
 Division = dict[ClusterName, set[int]]
-"""The numbers at which each cluster may rest. There are several where a person has set a number that we had sent too."""
+"""The numbers at which each cluster may rest. There are several where no evidence shows that a person chose a number."""
 
 
 class RestingOracle(Oracle, ABC):
@@ -43,6 +43,8 @@ class RestingOracle(Oracle, ABC):
             ref: {name: world.first_replicas(name, ref) for name in world.clusters} for ref in self.refs
         }
         self.sent: defaultdict[tuple[str, WorkloadRef], list[tuple[float, int]]] = defaultdict(list)
+        self.left_at: dict[ClusterName, float] = {}
+        """When a run first moved applications away from each cluster."""
         self.deployed_at = float("-inf")
         self.moved: set[WorkloadRef] = set()
         """Workloads that a rebalancing or a `sync` of stuck replicas has divided anew."""
@@ -53,6 +55,8 @@ class RestingOracle(Oracle, ABC):
         entry, run = event.entry.entry, self.runs.by_id.get(event.entry.run)
         if run is None:
             return
+        for name in run.plan.sources if run.plan.run_kind is not RunKind.PREPARATION else ():
+            self.left_at.setdefault(name, event.at)
         if run.plan.run_kind is RunKind.DEPLOY and not run.automatic:
             self.deployed_at = event.at
         if self.runs.decision(event) and run.plan.run_kind in (RunKind.REBALANCE, RunKind.SYNC):
@@ -69,10 +73,7 @@ class RestingOracle(Oracle, ABC):
             for row in rows if run.plan.run_kind is RunKind.REBALANCE or stuck else ():
                 self.moved |= {row.workload, *parts}
         if isinstance(entry, IntentRecorded) and isinstance(change := entry.intent.change, ScaleChange):
-            self.sent[change.cluster, change.workload] += [
-                (event.at, change.before),
-                (event.at, change.after),
-            ]
+            self.sent[change.cluster, change.workload].append((event.at, change.after))
 
     def by_people(self, ref: WorkloadRef) -> list[tuple[float, ClusterName, int, str]]:
         found = (
@@ -84,17 +85,32 @@ class RestingOracle(Oracle, ABC):
         return sorted(found)
 
     def division(self, ref: WorkloadRef) -> Division:
-        """A person's number replaces the record, unless it is one of ours or only stops duplicates. No reading may have shown the
-        numbers before it.
-        """
+        """A person's number replaces the baseline. The former one may stay in the cases that docs/placement.md names."""
         found = {name: {number} for name, number in self.began[ref].items()}
         ever = {name: set(numbers) for name, numbers in found.items()}
         for at, name, number, manager in self.by_people(ref):
-            sent = [one for when, one in self.sent[name, ref] if when <= at]
-            unclear = manager == RESTORED or not number or number in sent or ref == BOOKS
+            left = self.left_at.get(name, at) < at
+            lowered_by_tool = manager == "argocd" and left and number < max(found[name])
             ever[name].add(number)
-            found[name] = {number, *(ever[name] if number in sent else found[name] if unclear else ())}
+            if self._passes_for_ours(name, ref, at, number):
+                found[name] = set(ever[name])
+            else:
+                found[name] = {
+                    number,
+                    *(found[name] if not number or lowered_by_tool or ref == BOOKS else ()),
+                }
         return found
+
+    def _passes_for_ours(self, name: ClusterName, ref: WorkloadRef, at: float, number: int) -> bool:
+        """Whether a person set the number that failover had sent last, and the API server recorded no field manager for it."""
+        sent = [one for when, one in self.sent[name, ref] if when <= at]
+        return (at, ref) in self.world.clusters[name].scaled_without_owner and sent[-1:] == [number]
+
+    def _may_not_fit(self) -> bool:
+        """Whether a person has asked for more replicas than a cluster began with."""
+        return any(
+            number > self.began[ref][name] for ref in self.refs for _, name, number, _ in self.by_people(ref)
+        )
 
     def is_known(self, ref: WorkloadRef, *, divided: bool) -> bool:
         """Whether the numbers follow. People's numbers mix with a new division in ways that depend on what was read when."""
@@ -106,16 +122,21 @@ class RestingOracle(Oracle, ABC):
         )
         deployed = world.folder is not None and ref == WEB
         by_people = self.by_people(ref)
-        if by_people and (edited or ref in self.moved or (deployed and by_people[0][0] < self.deployed_at)):
+        restored = [
+            at
+            for one in world.clusters.values()
+            for at, of, _, by in one.scaled_by
+            if (of, by) == (ref, RESTORED)
+        ]
+        times = [*(at for at, *_ in by_people), *restored]
+        if times and (edited or ref in self.moved or (deployed and min(times) < self.deployed_at)):
             return False
         wiped = {name for name, one in world.deleted if one == ref}
         if any(name in wiped for _, name, _, _ in by_people) or (divided and wiped and edited):
             return False  # nothing records the number of a workload that is deleted while it rests
         crowded = any(BATCH in cluster.workloads for cluster in world.clusters.values())
         opened = any(name == STANDBY for one in world.parts for _, name, _, _ in self.by_people(one))
-        if (crowded and any(map(self.by_people, self.refs))) or (
-            ref in world.parts and (opened or ref in self.moved)
-        ):
+        if (crowded and self._may_not_fit()) or (ref in world.parts[1:] and (opened or ref in self.moved)):
             return False  # a number may not fit, and a cluster that gets one part needs the others too
         if ref == BOOKS and (by_people or edited):
             return False
@@ -194,8 +215,7 @@ class AutoscalersAreAsBefore(Oracle):
             workload = cluster.workloads[API]
             assert workload.autoscaler is not None
             limits = (workload.autoscaler.min_replicas, workload.autoscaler.max_replicas)
-            restored = any(ref == API and who == RESTORED for _, ref, _, who in cluster.scaled_by)
-            if limits != (AUTOSCALER.min_replicas, AUTOSCALER.max_replicas) and not restored:
+            if limits != (AUTOSCALER.min_replicas, AUTOSCALER.max_replicas):
                 found.append(f"the autoscaler of {API} in {name} has the limits {limits}")
             by_people = any(
                 ref == API and not who.startswith(NO_PERSON) for _, ref, _, who in cluster.scaled_by
