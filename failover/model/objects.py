@@ -441,6 +441,8 @@ class RemovalFacts:
     """Other applications whose manifests cannot be read, and may name any object."""
     behind: tuple[tuple[ApplicationName, str], ...] = ()
     """Of a prune: for each object that is not rolled out in the deployed version, its application and a sentence."""
+    unanswered: tuple[OwnedObject, ...] = ()
+    """Objects that shall go and may exist: their creation had no answer, and was not read back yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,12 +4,15 @@ from typing import Any
 
 import pytest
 
+from failover.execution.runs import step_gate
+from failover.lab.twins.cluster import TwinCluster
 from failover.lab.twins.objects import address_of
 from failover.lab.virtual import run_virtual
-from failover.model.errors import Refused, UsageError
+from failover.model.errors import OutcomeUnknown, Refused, UsageError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import RunState
 from failover.model.objects import Manifests
+from failover.model.permit import Permit
 from failover.model.plan import RunKind
 from failover.model.policy import Application, OnShortage, PlacementRule, Workload, WorkloadRef
 from tests.controller.test_region_loss_in_virtual_time import runs
@@ -285,3 +288,47 @@ def _reader(name: ApplicationName) -> Application:
     return Application(
         name=name, workloads=(Workload(ref=ref, placement=rules),), on_shortage=OnShortage.PARTIAL
     )
+
+
+async def deployed_without_an_answer(monkeypatch: pytest.MonkeyPatch, *, created: bool) -> SiteFleet:
+    """north-1 falls silent while its ConfigMap is created, and the deploy gives up. Then the ConfigMap leaves the manifests."""
+    site = await a_site(changes={"timing": SLOW_PROBES})
+    north, execute = site.fleet.clusters[ClusterName("north-1")], TwinCluster._execute
+
+    def falls_silent(twin: TwinCluster, permit: Permit, method: str, path: str, *rest: Any) -> Any:
+        if twin.name != "north-1" or "configmaps" not in path:
+            return execute(twin, permit, method, path, *rest)
+        if created:
+            execute(twin, permit, method, path, *rest)
+        north.faults.down = True
+        raise OutcomeUnknown("the connection broke", target=twin.name)
+
+    with monkeypatch.context() as patched:
+        patched.setattr(TwinCluster, "_execute", falls_silent)
+        patched.setattr(step_gate, "SILENCE_MAX_S", 20.0)
+        await site.deploy()
+    assert (site.holds("north-1") is not None) == created
+    await site.write(without="ConfigMap")
+    await site.deploy()
+    return site
+
+
+@pytest.mark.parametrize("created", [True, False])
+def test_a_prune_is_done_only_once_an_unanswered_creation_was_read_back(
+    monkeypatch: pytest.MonkeyPatch, created: bool
+) -> None:
+    async def story() -> None:
+        site = await deployed_without_an_answer(monkeypatch, created=created)
+        outcome = (await site.deploy(kind="prune"))["expected_outcome"]
+        assert outcome["state"] != "done"
+        assert "pages in north-1 may exist" in str(outcome["missing"])
+        site.fleet.clusters[ClusterName("north-1")].faults.down = False
+        assert site.fleet.controller is not None
+        ledger = site.fleet.controller.context.ledger
+        await site.fleet.until(lambda: not ledger.unanswered, seconds=60, step=1.0)
+        await site.deploy()
+        assert (await site.deploy(kind="prune"))["expected_outcome"]["state"] == "done"
+        assert [site.holds(name) for name in site.clusters] == [None] * 3
+        await site.fleet.stop()
+
+    run_virtual(story())

@@ -55,6 +55,7 @@ def test_every_rule_of_the_planner_stands_in_the_table() -> None:
     """A refusal of the planner that is no rule says something about the command itself, which no override changes."""
     about_the_command = {
         "source",
+        "outcome-unknown",
         "unknown-cluster",
         "nothing-to-fail-back",
         "empty-record-set",

@@ -88,6 +88,7 @@ def _ledger(entries: Iterable[JournalEntry]) -> ObjectLedger:
     """Folded from the journal: the saved copy may be behind it."""
     ledger, runs = ObjectLedger(), dict[str, Run]()
     for entry in entries:
+        ledger.note_unanswered(entry.entry)
         before = runs.get(entry.run)
         run = apply(before and drafted(before), entry) if entry.run else None
         if run is None:

@@ -58,6 +58,7 @@ from failover.controller.runs.runner import Runner
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import require_secrets
+from failover.controller.state.unanswered_objects import read_back_unanswered
 from failover.controller.status.allowances import allowances
 from failover.controller.status.run_rows import outcome_row
 from failover.controller.status.survivability import survivability_row
@@ -263,6 +264,8 @@ class Commands:
         judgement = await self._judgement()
         rights = await check_deploy_rights(self._context, wanted)
         starts = isinstance(request, api.Starting)
+        if starts:
+            await read_back_unanswered(self._context)
         seen = isinstance(request, api.Starting) and bool(request.hash)
         objects = await self._read_objects(wanted, seen=seen, keep=not starts)
         if self._context.judgement.warm_up is None:  # a silent cluster may have held the look up for seconds

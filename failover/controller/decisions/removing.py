@@ -3,11 +3,12 @@
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from failover.controller.decisions.deploying import Objects
 from failover.controller.state.context import Context
 from failover.controller.state.heirs import heirs_of, tenants_of, unread_manifests
+from failover.controller.state.unanswered_objects import row_without_uid, unanswered_in
 from failover.controller.watches.object_watch import READ_S
 from failover.execution.guards.admission import is_automatic
 from failover.model.deletion import (
@@ -37,10 +38,14 @@ from failover.planner.failback.failback import placed_in
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Removal:
-    """A request, and the ledger rows of the objects that it removes, by cluster."""
+    """A request, and the ledger rows of the objects that it removes, by cluster.
+
+    `unanswered`: the objects that it would remove too, if their creation had had an answer.
+    """
 
     request: PlanRequest
     rows: Mapping[ClusterName, tuple[OwnedObject, ...]]
+    unanswered: Mapping[ClusterName, tuple[OwnedObject, ...]] = field(default_factory=dict)
 
 
 def removable(
@@ -102,14 +107,22 @@ def _check_deployed(context: Context, name: ApplicationName) -> None:
 
 def rows_to_remove(context: Context, wanted: PlanRequest) -> Removal:
     """The ledger rows of the objects to remove, by cluster."""
-    found = {}
-    for cluster in wanted.sources or sorted(context.ledger.owned):
-        rows = [row for row in context.ledger.rows(cluster) if row.application in wanted.applications]
-        if wanted.run_kind is RunKind.PRUNE and not wanted.sources:
-            rows = [row for row in rows if _is_extra(context, cluster, row)]
-        if rows:
-            found[cluster] = tuple(rows)
-    return Removal(request=wanted, rows=found)
+    found, unanswered = {}, {}
+    for cluster in wanted.sources or sorted({*context.ledger.owned, *context.policy.fleet.region_of}):
+        rows = _chosen(context, wanted, cluster, context.ledger.rows(cluster))
+        sent = (row_without_uid(change) for _, change in unanswered_in(context, cluster))
+        unanswered[cluster] = _chosen(context, wanted, cluster, dict.fromkeys(sent))
+        if rows or unanswered[cluster]:
+            found[cluster] = rows
+    return Removal(request=wanted, rows=found, unanswered=unanswered)
+
+
+def _chosen(
+    context: Context, wanted: PlanRequest, cluster: ClusterName, rows: Iterable[OwnedObject]
+) -> tuple[OwnedObject, ...]:
+    only_extra = wanted.run_kind is RunKind.PRUNE and not wanted.sources
+    asked = (row for row in rows if row.application in wanted.applications)
+    return tuple(row for row in asked if not only_extra or _is_extra(context, cluster, row))
 
 
 def _is_extra(context: Context, cluster: ClusterName, row: OwnedObject) -> bool:
@@ -127,17 +140,15 @@ async def read_owned_objects(context: Context, removal: Removal) -> Objects:
     if request.run_kind is RunKind.DELETION and request.by_person:
         with suppress(UsageError):  # the last valid policies hold
             await context.releases.read_files()
-    readings = (
-        _read_cluster_objects(context, request, cluster, owned) for cluster, owned in removal.rows.items()
-    )
+    readings = (_read_cluster_objects(context, removal, cluster) for cluster in removal.rows)
     return tuple(await asyncio.gather(*readings))
 
 
-async def _read_cluster_objects(
-    context: Context, request: PlanRequest, cluster: ClusterName, owned: tuple[OwnedObject, ...]
-) -> ClusterObjects:
+async def _read_cluster_objects(context: Context, removal: Removal, cluster: ClusterName) -> ClusterObjects:
+    request, owned = removal.request, removal.rows[cluster]
     port, began = context.ports.clusters.get(cluster), context.now().mono
     facts = _of_other_applications(context, request, cluster, owned)
+    facts = replace(facts, unanswered=removal.unanswered.get(cluster, ()))
     silent = ClusterObjects(cluster=cluster, taken_mono=None, owned=owned, removal=facts)
     if port is None or not context.observed.may_answer(cluster):
         return silent

@@ -15,6 +15,7 @@ from failover.controller.state.run_history import Folded
 from failover.execution.drills.fold import DrillHistory
 from failover.execution.runs.baseline_copies import Recovered
 from failover.execution.runs.object_ledger import ObjectLedger
+from failover.model.changes import Intent
 from failover.model.codec import canonical_json, from_plain
 from failover.model.ids import ClusterName, RunId
 from failover.model.journal import JournalEntry, RequestAnswered, Run
@@ -47,6 +48,7 @@ class Checkpoint:
     jobs: tuple[tuple[str, JournalEntry], ...]
     writers: tuple[WriterRecord, ...]
     drills: DrillHistory
+    unanswered: tuple[Intent, ...]
 
 
 Ledger = tuple[ClusterName, tuple[OwnedObject, ...]]
@@ -79,6 +81,7 @@ def frozen(state: JournalState) -> Frozen:
         jobs=tuple(state.jobs.items()),
         writers=tuple(state.writers.values()),
         drills=state.drills,
+        unanswered=tuple(state.ledger.unanswered.values()),
     )
     return rest, list(state.runs.values()), [(name, tuple(rows.values())) for name, rows in state.ledger]
 
@@ -132,7 +135,9 @@ def state_in(text: str) -> JournalState | None:
         runs={run.id: run for run in runs},
         folded=Folded(records=records, runs=rest.folded_runs, recovered=rest.recovered),
         owned=rest.owned,
-        ledger=ObjectLedger(owned=owned, changed=set(owned)),
+        ledger=ObjectLedger(
+            owned=owned, changed=set(owned), unanswered={one.id: one for one in rest.unanswered}
+        ),
         receipts=Receipts({(one.actor, one.request): (one, at) for one, at in rest.receipts}),
         jobs=dict(rest.jobs),
         writers={one.database: one for one in rest.writers},

@@ -92,6 +92,7 @@ class JournalState:
         self.marks[entry.sequence] = entry.mark
         self.marks.pop(entry.sequence - MARKS_KEPT, None)
         self.receipts.note(event, entry.at)
+        self.ledger.note_unanswered(event)
         if isinstance(event, JobFinished):
             self.jobs[event.schedule] = entry
         if entry.run == DRILLS:

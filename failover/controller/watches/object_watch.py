@@ -9,10 +9,11 @@ from failover.controller.state.context import Context
 from failover.controller.state.heirs import for_incidents, rows_with_moved
 from failover.controller.state.observed import ObjectTrouble
 from failover.controller.state.secret_bodies import with_bodies
+from failover.controller.state.unanswered_objects import read_back_unanswered
 from failover.controller.state.versions import live_digests
 from failover.kube.connection.responses import Forbidden
 from failover.kube.questions import concerns_all
-from failover.model.errors import TargetError
+from failover.model.errors import StoreError, TargetError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import missing_right
 from failover.model.journal import Run, RunState, StepState
@@ -152,6 +153,8 @@ class ObjectWatch:
 
     async def _check(self) -> None:
         context = self._context
+        with suppress(StoreError):  # the next check journals them
+            await read_back_unanswered(context)
         releases = context.releases.in_force()
         now = context.now().mono
         if now - self._all_at >= ALL_EVERY_S:

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from failover.model.changes import EffectResult, ObjectChange
-from failover.model.ids import ClusterName
-from failover.model.journal import EffectRecorded, Run, StepDone, StepFailed
+from failover.model.changes import EffectResult, Intent, ObjectChange
+from failover.model.ids import ClusterName, IntentId
+from failover.model.journal import EffectRecorded, Entry, IntentRecorded, Run, StepDone, StepFailed
 from failover.model.objects import ObjectAction, ObjectRef, OwnedObject, Progress
 from failover.model.steps import ObjectStep, WaitObjectStep
 
@@ -15,15 +15,30 @@ OUTCOMES = {"job-failed": Progress.FAILED, "job-unknown": Progress.UNKNOWN}
 
 @dataclass(slots=True)
 class ObjectLedger:
-    """`owned`: by cluster, then by object. `changed`: clusters whose rows differ from what was saved."""
+    """`owned`: by cluster, then by object. `changed`: clusters whose rows differ from what was saved.
+
+    `unanswered`: intents to create or adopt an object whose outcome is unknown. They outlast their run.
+    """
 
     owned: dict[ClusterName, dict[ObjectRef, OwnedObject]] = field(default_factory=dict)
     changed: set[ClusterName] = field(default_factory=set)
+    unanswered: dict[IntentId, Intent] = field(default_factory=dict)
+
+    def note_unanswered(self, event: Entry) -> None:
+        """Take in any entry: an intent to create or adopt an object, or the answer to one, however late it comes."""
+        if isinstance(event, IntentRecorded) and isinstance(change := event.intent.change, ObjectChange):
+            row = self.owned.get(ClusterName(change.cluster), {}).get(change.object)
+            if change.action is ObjectAction.APPLY and not (change.uid and row and row.uid == change.uid):
+                self.unanswered[event.intent.id] = event.intent
+        elif isinstance(event, EffectRecorded) and event.result is not EffectResult.UNKNOWN:
+            self._note_applied(self.unanswered.pop(event.intent, None), event)
 
     def note(self, run: Run, effect: EffectRecorded) -> None:
         """Take in one effect. `run`: as it is after it. Only a change of an object that landed says anything."""
         progress = run.steps.get(effect.step)
-        intent = progress.intent if progress is not None else None
+        self._note_applied(progress.intent if progress is not None else None, effect)
+
+    def _note_applied(self, intent: Intent | None, effect: EffectRecorded) -> None:
         if not effect.object_uid or intent is None or not isinstance(intent.change, ObjectChange):
             return
         change = intent.change

@@ -128,7 +128,7 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> O
         elif not plan.run_kind.about_applications or plan.run_kind is RunKind.SYNC:
             missing += (one for one in _not_moved(part) if not (automatic and one.code == "no-writer"))
         elif not automatic:  # automation only pays what one cluster is owed
-            missing += _not_deployed(plan, part) if plan.run_kind is RunKind.DEPLOY else ()
+            missing += _not_deployed(plan, part) if plan.run_kind is RunKind.DEPLOY else _unanswered(part)
             (missing if strict or not _reaches_a_cluster(plan, part) else warnings).extend(_owed(plan, part))
             warnings += _staying(plan, part)
     state = _state(plan, run, complete=not missing)
@@ -275,6 +275,13 @@ def _by_object(rows: Iterable[ObjectRow]) -> Iterable[tuple[ObjectRow, list[str]
     for row in rows:
         found.setdefault((row.object, row.standing), (row, []))[1].append(row.cluster)
     return found.values()
+
+
+def _unanswered(part: ApplicationPlan) -> Iterator[Shortfall]:
+    """The objects that a removal may have left, because it is unknown whether they were created."""
+    for one in part.held_back:
+        if one.code == "outcome-unknown":
+            yield _shortfall(part.application, one.code, one.sentence)
 
 
 def _owed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:

@@ -95,7 +95,8 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
             row.cluster for row in rows if row.object.workload and (row.cluster, row.object) not in passed
         }
         refusal = _published(fleet, application, stopped)
-    held_back = (_data_stays(name, kept),) if kept else ()
+    held_back: tuple[Refusal, ...] = (_data_stays(name, kept),) if kept else ()
+    held_back += _unanswered(fleet, name)
     return ApplicationPlan(
         application=name,
         mode=application.mode if application is not None else Mode.RECOMMEND,
@@ -108,6 +109,21 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
         held_back=held_back,
         objects=tuple(rows),
     )
+
+
+def _unanswered(fleet: FleetView, name: ApplicationName) -> tuple[Refusal, ...]:
+    """An object without a known UID can neither be deleted nor ordered to go later, so the command does not exit with 0 (I42)."""
+    objects = [
+        f"{row.ref} in {reading.cluster}"
+        for reading in fleet.snapshot.objects
+        for row in reading.removal.unanswered
+        if row.application == name and reading.cluster in fleet.entries
+    ]
+    sentence = (
+        f"{some(objects, 3)} may exist, because the cluster did not answer the request to create it: "
+        "repeat this command once the cluster answers"
+    )
+    return (Refusal(code="outcome-unknown", sentence=sentence, application=name),) if objects else ()
 
 
 def _data_stays(name: ApplicationName, kept: list[str]) -> Refusal:

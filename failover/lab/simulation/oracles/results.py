@@ -8,12 +8,11 @@ from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.deletion import CLAIM
 from failover.model.ids import ClusterName
-from failover.model.journal import EffectRecorded
 from failover.model.objects import ObjectRef, Standing
 from failover.model.plan import RunKind
 
 from .base import Oracle, Runs
-from .objects import is_path_of
+from .objects import changed_object, is_path_of
 
 
 class NothingForeignGoes(Oracle):
@@ -48,11 +47,11 @@ class ZeroMeansReached(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.ours: set[str] = set()
-        """The UIDs of the objects that the journal knows as ours (I41), since it was last restored."""
+        """The UIDs of the objects that a run has created or changed, since the journal was last restored."""
 
     def see(self, event: trace.Event) -> None:
-        if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, EffectRecorded):
-            self.ours.add(event.entry.entry.object_uid)
+        if (found := changed_object(event)) is not None:
+            self.ours.add(found[1]["metadata"]["uid"])
         if isinstance(event, trace.ControllerEvent) and event.what == "restored":
             self.ours.clear()
         if not isinstance(event, trace.CommandSucceeded):
