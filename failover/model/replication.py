@@ -243,6 +243,8 @@ class DatabaseState:
         if forked is None or forked.fork is None or (wrote and source != forked.cluster):
             stalled = member.grew_mono is not None and now.mono - member.grew_mono > FRESH_S
             return wrote or (stalled and source is not None and self.member(source).follows)
+        if source is not None and self.member(source).is_now(MemberRole.WRITER, now):
+            return True  # the next write may reach it at any moment
         return member.furthest > forked.fork and (safe is None or safe <= forked.at)
 
     def unfenced(self, now: Now) -> tuple[ClusterName, ...]:

@@ -402,3 +402,29 @@ def test_a_copy_with_writes_that_the_writer_has_lost_is_named_also_once_the_writ
         assert fleet.orders.writers() == [SOUTH]
 
     play(story, database_policy())
+
+
+def test_a_plan_says_that_a_copy_loses_what_an_unfenced_writer_still_sends_it() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=120, step=1.0)
+        run = await fleet.type(*fleet.conditions()["no-writer"].commands)
+        assert ("follow", WEST) in actions(fleet)
+        assert (
+            "the copy at west-1 will follow south-1: writes that it receives from north-1 at the last moment "
+            "are erased there, and remain only at north-1"
+        ) in [note for part in run.plan.applications for note in part.notes]
+
+    play(story, database_policy(members=3))
+
+
+def test_a_copy_keeps_its_source_while_that_is_seen_to_write() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.faults(NORTH).cut = True
+        await fleet.clock.sleep(12)
+        await fleet.type(
+            "failover database promote orders --to south-1 --accept-loss --override writer-answers"
+        )
+        assert actions(fleet) == [("promote", SOUTH)]
+
+    play(story, database_policy(members=3, driver=Driver.PATRONI))

@@ -14,15 +14,18 @@ from failover.lab.simulation.faults.databases import point_of_a_move
 from failover.lab.simulation.fleet import DATABASE_SEEDS, SHAPES, WITH_DATABASE, shape_of
 from failover.lab.simulation.oracles import DATABASE_ORACLES
 from failover.lab.simulation.oracles.base import OracleDispatcher, Runs
-from failover.lab.simulation.oracles.databases import DatabaseIsWhole
+from failover.lab.simulation.oracles.databases import DatabaseIsWhole, NothingIsErased
 from failover.lab.simulation.player import schedule_of
 from failover.lab.simulation.sweep import Sweep
 from failover.lab.simulation.waiting import wait_until_healthy
 from failover.lab.simulation.world import SimulatedWorld
+from failover.lab.twins.database import Write
 from failover.lab.virtual import run_virtual
+from failover.model.changes import DatabaseChange
 from failover.model.database_steps import DatabaseAction
 from failover.model.databases import Driver, Promote
 from failover.model.policy import Mode
+from failover.planner.databases import parts
 from tests.support.policies import policy
 
 SEEDS = DATABASE_SEEDS[:1000]
@@ -120,3 +123,38 @@ def test_a_crash_at_any_point_of_a_move_ends_with_one_promotion(
 ) -> None:
     points = next(point for point in count() if not run_virtual(crash_at(point, loss, promote, shape)))
     assert points > 15
+
+
+async def late_write_to_a_copy() -> list[str]:
+    """The old writer is cut off. Its last writes reach the third member just before that gets its new source."""
+    world, runs = world_with(Promote.UNFENCED, "small-database"), Runs()
+    database, oracle, late = world.database, NothingIsErased(world, runs), list[Write]()
+    assert database is not None
+    old = database.members[database.writer]
+
+    def deliver(event: trace.Event) -> None:
+        change = event.after if isinstance(event, trace.Applied) else None
+        if isinstance(change, DatabaseChange) and change.action is DatabaseAction.FOLLOW:
+            copy = database.members[change.cluster]
+            late.extend(old.log[len(copy.log) :])
+            copy.log += late
+
+    world.watchers = [runs.see, deliver, oracle.see]
+    world.boot()
+    world.start_vantages()
+    await wait_until_healthy(world)
+    await world.clock.sleep(20)
+    FAULTS["writers-region-cut-off"].begin(world)
+    async with asyncio.timeout(400):
+        while not late:
+            await world.clock.sleep(1.0)
+    await world.stop()
+    return [one.invariant for one in oracle.found]
+
+
+def test_a_write_that_reaches_a_copy_at_the_last_moment_may_be_erased_only_if_the_plan_says_so(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    assert run_virtual(late_write_to_a_copy()) == []
+    monkeypatch.setattr(parts, "follow_notes", lambda decision: ())
+    assert run_virtual(late_write_to_a_copy()) == ["I52"]

@@ -45,7 +45,8 @@ def database_refusals(
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is not RunKind.FENCING:
         yield from _writer_answers(state, run, situation)
     elif change.action is DatabaseAction.DEMOTE and change.other is not None:
-        if not state.member(change.other).is_now(MemberRole.COPY, situation.now):
+        other = state.member(change.other)
+        if not other.is_now(MemberRole.COPY, situation.now) or other.look.configured is MemberRole.WRITER:
             yield refuse(
                 "one-writer", f"the member at {change.other} does not answer as a copy, so the writer stays"
             )

@@ -15,7 +15,13 @@ from failover.planner.databases.beside import unfenced_regions
 from failover.planner.databases.following import following_steps
 from failover.planner.databases.situation import Decision
 from failover.planner.databases.together import left_out_together, with_known_needs
-from failover.planner.databases.writer_steps import follow_steps, name_change, new_copy_steps, role_steps
+from failover.planner.databases.writer_steps import (
+    follow_notes,
+    follow_steps,
+    name_change,
+    new_copy_steps,
+    role_steps,
+)
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
 from failover.planner.steps.builder import ApplicationSteps, Builder, ids, old_ttl_s, with_their_needs
@@ -165,7 +171,11 @@ def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
     following = following_steps(fleet, decision, parts, reached)
     steps += following
     steps += () if urgent else new_copy_steps(decision, (*reached, *ids(following)))
-    own = replace(own, notes=_notes(decision), held_back=(name,) if isinstance(name, Refusal) else ())
+    own = replace(
+        own,
+        notes=(*_notes(decision), *follow_notes(decision)),
+        held_back=(name,) if isinstance(name, Refusal) else (),
+    )
     tied = {part.plan.application: _tied(part, decision, steady, following) for part in beside}
     return {**tied, own.application: ApplicationSteps(plan=own, steps=tuple(steps))}
 

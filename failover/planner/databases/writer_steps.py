@@ -1,5 +1,6 @@
 """Builds the steps that change a database's roles and its name."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from failover.model.database_steps import DatabaseAction, DatabaseStep, Until, WaitDatabaseStep, Way
@@ -112,18 +113,40 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
     return chain
 
 
-def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
-    """The other copies get the new writer as their source."""
-    found, target, steps = decision.situation, decision.target, list[Step]()
+def _copies_to_redirect(decision: Decision) -> Iterator[tuple[ClusterName, ClusterName]]:
+    """The other copies that get the new writer as their source, each with its present source."""
+    found, target = decision.situation, decision.target
     for name in found.database.clusters if found.database.driver.demotes_first else ():
-        follows = found.member(name).look.source
+        source = found.member(name).look.source
         free = name not in (target, *decision.deposes) and found.state.record.deposal(name) is None
         free = free and not found.state.is_beyond_fork(name, found.now)
-        if free and follows not in (None, target) and found.answers_as(name, MemberRole.COPY):
-            chain = Chain(found.database, part_name(found.database.name), needs)
-            chain.change(DatabaseAction.FOLLOW, name, f"the copy at {name} follows {target}", other=target)
-            steps += chain.steps
+        if free and source is not None and source != target and found.answers_as(name, MemberRole.COPY):
+            yield name, source
+
+
+def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
+    """The other copies get the new writer as their source."""
+    database, target, steps = decision.situation.database, decision.target, list[Step]()
+    for name, _ in _copies_to_redirect(decision):
+        chain = Chain(database, part_name(database.name), needs)
+        chain.change(DatabaseAction.FOLLOW, name, f"the copy at {name} follows {target}", other=target)
+        steps += chain.steps
     return steps
+
+
+def follow_notes(decision: Decision) -> Iterator[str]:
+    """Announces what a copy may lose if its source is an old writer that nothing has stopped (I52).
+
+    No database makes a change of source depend on the copy's position, so a write can arrive between our last look and the change.
+    """
+    found = decision.situation
+    for name, source in _copies_to_redirect(decision):
+        deposed = source in decision.deposes or found.state.record.deposal(source) is not None
+        if deposed and source not in decision.fences and not found.member(source).is_fenced:
+            yield (
+                f"the copy at {name} will follow {decision.target}: writes that it receives from {source} at the "
+                f"last moment are erased there, and remain only at {source}"
+            )
 
 
 def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:

@@ -11,6 +11,7 @@ from failover.lab.simulation.databases.port import ROLE
 from failover.lab.simulation.databases.truth import Roles, SimDatabase
 from failover.lab.simulation.fleet import BOOKS, WEB, WRITER_CLUSTERS, ZONE
 from failover.lab.simulation.world import SimulatedWorld
+from failover.lab.twins.database import Write
 from failover.model.changes import DatabaseChange
 from failover.model.database_steps import DatabaseAction, DatabaseStep, Until, WaitDatabaseStep, Way
 from failover.model.databases import Promote
@@ -21,8 +22,6 @@ from failover.model.replication import MemberRole
 from .base import Oracle, Runs, TrackedRun
 
 ROUNDING_S = 0.01
-UNSEEN_S = 1.5
-"""So late a write may reach a copy between the look at it and its change."""
 
 
 class StaysWithItsVolumes(Oracle):
@@ -313,10 +312,19 @@ class NothingIsErased(DatabaseOracle):
             forks = database.may_write(change.other) and change.other not in database.strays
             erased = database.first_missing(change.other, change.cluster) if forks else None
             self.must(
-                erased is None or erased not in database.acknowledged or at - erased.mono < UNSEEN_S,
+                erased is None or erased not in database.acknowledged or self._announced(erased, change, run),
                 at,
                 f"{run.id} makes {change.cluster} follow {change.other}, which lacks {erased}",
             )
+
+    def _announced(self, erased: Write, change: DatabaseChange, run: TrackedRun) -> bool:
+        """Whether the write reached the copy after the last look at it, its writer still has it, and the plan said exactly that."""
+        members = self.database.members
+        unseen = members[change.cluster].log.index(erased) >= (change.position or 0)
+        words = (f"the copy at {change.cluster} ", f"are erased there, and remain only at {erased.member}")
+        notes = (note for part in run.plan.applications for note in part.notes)
+        said = any(all(one in note for one in words) for note in notes)
+        return unseen and said and erased in members[erased.member].log
 
 
 class DatabaseIsWhole(DatabaseOracle):
