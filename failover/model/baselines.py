@@ -25,6 +25,7 @@ class ClusterBaseline:
     derived: bool = later(False)
     autoscaled: bool = later(False)
     unread: bool = later(False)
+    missing: bool = later(False)
     limits: FormerLimits | None = later(None)
 
 

@@ -65,6 +65,8 @@ class RestingRecord:
     """The last write of the autoscaler's minimum, which is another object with versions of its own."""
     awaits_answer: bool = False
     """The last write has no answer, and no plan has been made since."""
+    recovered: bool = False
+    """A restored journal has taken the record from a cluster's copy."""
 
     @property
     def standing(self) -> int:

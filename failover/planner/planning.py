@@ -39,8 +39,8 @@ from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
 from failover.planner.steps.split import within_share
+from failover.planner.target.lost_moves import stranded_writers
 from failover.planner.target.recording import resting_rows
-from failover.planner.target.stranded_writers import stranded_writers
 from failover.planner.targets import target_refusal, target_refusals
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together

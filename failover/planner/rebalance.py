@@ -14,6 +14,7 @@ from failover.model.plan import ApplicationPlan, Placement
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import Phase, Step
+from failover.model.text import some
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import Loss, PlacementRequest, Targets, asked_by, candidates
 from failover.planner.placement.adapter import problem_of
@@ -23,6 +24,7 @@ from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import placement_reason
 from failover.planner.records.record_changes import Traffic, by_zone, plan_traffic
 from failover.planner.steps.builder import WAIT_MARGIN_S, ApplicationSteps, Builder, ids, old_ttl_s
+from failover.planner.target.lost_moves import emptied_by_lost_move
 from failover.planner.targets import broken_there
 from failover.planner.together.groups import Group, Replicas, groups_of, runs_in_each
 from failover.planner.together.rebalancing import (
@@ -165,6 +167,15 @@ def _group_changes(
 
 def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
     """Refuses if any cluster of its placement cannot be inspected: unknown is neither empty nor full."""
+    if emptied := some(emptied_by_lost_move(fleet, application)):
+        forgotten = Refusal(
+            code="not-serving",
+            sentence=f"a move that the journal has lost has emptied {emptied}; `failover sync {application.name}` refills it first",
+            application=application.name,
+            overridable=True,
+        )
+        if not fleet.overridden(forgotten):
+            return forgotten
     unseen = [
         rule.cluster
         for workload in application.workloads

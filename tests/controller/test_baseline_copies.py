@@ -10,7 +10,7 @@ from failover.lab.twins.cluster import TwinCluster
 from failover.lab.twins.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.baselines import copy_in
-from failover.model.errors import LocalFault
+from failover.model.errors import LocalFault, Refused
 from failover.model.ids import ClusterName
 from failover.model.inventory import Autoscaler
 from failover.model.journal import BaselinesRecovered, RunState
@@ -153,6 +153,23 @@ def test_a_single_writer_whose_drain_was_lost_is_offered_a_failback() -> None:
         await fleet.clock.sleep(60)
         await carry_out(fleet, kind="failback", domain="cluster/north-1", overrides=["starts-empty"])
         assert wanted(fleet) == [1, 0, 0]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_rebalancing_waits_until_a_person_has_refilled_a_cluster_whose_drain_was_lost() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        backup = fleet.disk.copy()
+        await carry_out(fleet, kind="drain", domain="region/north")
+        await fleet.until(lambda: (copied(fleet, "west-1") or {}).get("north-1") == (6, 0), seconds=5)
+        await restore(fleet, backup)
+        await fleet.clock.sleep(40)
+        with pytest.raises(Refused, match="has emptied north-1; `failover sync shop`"):
+            await carry_out(fleet, kind="rebalance", applications=["shop"])
+        await carry_out(fleet, kind="sync", applications=["shop"])
+        assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([6, 6, 6], 3)
         await fleet.stop()
 
     run_virtual(story())

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from failover.kube.baselines import BASELINES_KEY
 from failover.kube.fence import FENCE_NAMESPACE
 
 SIGNALS = {"kill": signal.SIGKILL, "stop": signal.SIGSTOP}
@@ -164,7 +165,9 @@ def watch_cluster(cluster: Any, points: Points) -> None:
         method: str, path: str, body: Any, *, before_send: Callable[[], None] | None = None, **options: Any
     ) -> Any:
         # Without a permit it is a dry run, which asks whether the fence holds: whoever slept may ask.
-        if "/events" in path or before_send is None:
+        # Events and the copy of the baselines belong to no run's changes.
+        copies = isinstance(body, dict) and BASELINES_KEY in body.get("data", {})
+        if "/events" in path or copies or before_send is None:
             return await send(method, path, body, before_send=before_send, **options)
         kind = "scale" if "/scale" in path else "raise-fence" if f"/{FENCE_NAMESPACE}/" in path else "object"
         kind = "removal" if method == "DELETE" else kind

@@ -64,7 +64,10 @@ def evacuation() -> Run:
 
 def test_a_copy_keeps_every_field_and_a_later_release_may_add_some() -> None:
     assert copy_in(STORED) == copy_in(text_of_copy(COPY)) == COPY
-    assert baselines_of(records_in(BASELINES, NOW)) == BASELINES
+    absent = replace(
+        BASELINES, clusters={SOUTH: ClusterBaseline(replicas=0, set_to=0, missing=True, unread=True)}
+    )
+    assert [baselines_of(records_in(one, NOW)) for one in (BASELINES, absent)] == [BASELINES, absent]
     newer = {key: value for key, value in json.loads(STORED).items() if key != "checksum"} | {"more": 1}
     assert copy_in(json.dumps(newer | {"checksum": digest(newer)[:16]}, indent=2)) == COPY
 

@@ -38,6 +38,7 @@ def baselines_of(records: Mapping[ClusterName, RestingRecord]) -> WorkloadBaseli
             derived=one.resting.derived,
             autoscaled=one.resting.autoscaled,
             unread=one.resting.unread,
+            missing=one.resting.missing,
             limits=one.limits,
         )
         for name, one in records.items()
@@ -61,16 +62,23 @@ def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[Clust
                 derived=one.derived,
                 autoscaled=one.autoscaled,
                 unread=one.unread,
+                missing=one.missing,
             ),
             run=baselines.run,
             set_to=one.set_to,
             limits=one.limits,
-            since=written_at,
+            recovered=True,
+            since=written_at if one.limits or one.set_to not in _untouched(one) else None,
             replicas_write=LastWrite(at=written_at),
             minimum_write=LastWrite(at=written_at, number=one.limits.minimum_set) if one.limits else None,
         )
         for name, one in baselines.clusters.items()
     }
+
+
+def _untouched(row: ClusterBaseline) -> tuple[int, ...]:
+    """The numbers that a record has before failover's first write. A cluster that was never read is recorded with none."""
+    return (row.replicas, 0) if row.unread else (row.replicas,)
 
 
 def wanted_copies(

@@ -13,7 +13,7 @@ from failover.planner.intended.difference import Difference
 from failover.planner.needs import clients_in, need_of
 from failover.planner.service import service
 from failover.planner.target.changes import changes_of
-from failover.planner.target.stranded_writers import stranded_writers
+from failover.planner.target.lost_moves import stranded_writers
 from failover.planner.target.target import Target, Targets
 from failover.planner.target.whole import torn_now
 from failover.planner.together.torn import torn_sentence

@@ -1,0 +1,44 @@
+"""Finds what a move has left behind after a restored journal has lost that move, and has taken the baselines from the clusters."""
+
+from collections.abc import Iterator, Sequence
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, Workload, WorkloadRef
+from failover.planner.fleet_view import FleetView
+from failover.planner.losses import is_single_writer
+from failover.planner.target.resting import resting_of
+
+
+def stranded_writers(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, ClusterName]]:
+    """Single writers that do not run in the cluster of their baseline, each with that cluster.
+
+    A `sync` never moves a single writer, so `failover failback` of that cluster has to work without the lost run.
+    """
+    recorded = (one for one in application.workloads if one.ref in fleet.moves.records)
+    return _emptied(fleet, application, [one for one in recorded if is_single_writer(fleet, one)])
+
+
+def emptied_by_lost_move(fleet: FleetView, application: Application) -> list[ClusterName]:
+    """Clusters that a forgotten drain has emptied. They may still be under maintenance, so a person decides when they return."""
+    recovered = [
+        one
+        for one in application.workloads
+        if any(record.recovered for record in fleet.moves.records.get(one.ref, {}).values())
+        if not is_single_writer(fleet, one)
+    ]
+    return sorted({name for _, name in _emptied(fleet, application, recovered)})
+
+
+def _emptied(
+    fleet: FleetView, application: Application, workloads: Sequence[Workload]
+) -> Iterator[tuple[WorkloadRef, ClusterName]]:
+    """Where these workloads have a baseline and no replicas, unless an open move explains that."""
+    moved = (part.application for one in fleet.snapshot.displacements for part in one.plan.applications)
+    if not workloads or application.name in moved:
+        return
+    resting = resting_of(fleet, application)
+    for workload in workloads:
+        for name in (rule.cluster for rule in workload.placement):
+            row, state = resting[workload.ref].at(name), fleet.state(name, workload.ref)
+            if row.resting and state is not None and not (row.current or state.wanted):
+                yield workload.ref, name
