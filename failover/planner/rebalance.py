@@ -16,13 +16,16 @@ from failover.model.reasons import Refusal
 from failover.model.steps import Phase, Step
 from failover.model.text import some
 from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
 from failover.planner.losses import Loss, PlacementRequest, Targets, asked_by, candidates
+from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.adapter import problem_of
 from failover.planner.placement.engine.problem import Why
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import placement_reason
 from failover.planner.records.record_changes import Traffic, by_zone, plan_traffic
+from failover.planner.service import service
 from failover.planner.steps.builder import WAIT_MARGIN_S, ApplicationSteps, Builder, ids, old_ttl_s
 from failover.planner.target.lost_moves import emptied_by_lost_move
 from failover.planner.targets import broken_there
@@ -113,6 +116,9 @@ def _all_changes(
         for case in _cases(opened, one, targets)
     ]
     changes = _changes(opened, cases, free, targets, moves - opening.moves) if cases else {}
+    for case in cases if "capacity-floor" not in fleet.request.overrides else ():
+        if found := changes.get(case.application.name):
+            changes[case.application.name] = _sparing_short_clusters(opened, case, found)
     by_engine = {(one.cluster, one.workload.ref): one for found in changes.values() for one in found}
     after = opening.replicas | {key: one.after for key, one in by_engine.items()}
     for cluster, ref in sorted(fleet.keep_one, key=str):
@@ -125,6 +131,34 @@ def _all_changes(
         others = [one for one in changes.get(name, ()) if one.workload.ref not in group.least]
         changes[name] = (*others, *_group_changes(fleet, group, after, by_engine))
     return changes
+
+
+def _sparing_short_clusters(
+    fleet: FleetView, case: PlacementRequest, changes: tuple[Change, ...]
+) -> tuple[Change, ...]:
+    """Takes no replica from a cluster that keeps its clients, and already has less than two thirds of what they need.
+
+    The clusters that would grow most get fewer instead.
+    """
+    rows = {one.cluster: one for one in changes if one.workload.ref == case.workload.ref}
+    if all(one.more >= 0 for one in rows.values()):
+        return changes
+    application, running = case.application, {name: one.state.wanted for name, one in rows.items()}
+    need = need_of(fleet, application, case.workload)
+    needed = service(clients_in(fleet, application), need, running, floor=application.floor).needed
+    for name in (
+        name for name in sorted(needed.keys() & rows.keys()) if running[name] < LEAST_READY * needed[name]
+    ):
+        while (
+            0 < rows[name].after < running[name]
+            and (most := max(rows.values(), key=lambda one: one.more)).more > 0
+        ):
+            reason = f"{name} needs its replicas for its share of the clients"
+            for one, step in ((rows[name], 1), (most, -1)):
+                rows[one.cluster] = replace(
+                    one, after=one.after + step, reason=reason, rule="capacity-floor", would_change=""
+                )
+    return tuple(rows[one.cluster] if one.workload.ref == case.workload.ref else one for one in changes)
 
 
 def _beside_probe(change: Change, after: Replicas) -> Change:
