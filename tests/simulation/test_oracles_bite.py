@@ -150,6 +150,7 @@ PATIENCE = 60
 CAUGHT_IN_STORIES = {
     "counts-on-what-was": ("I10", "1-counted-on-and-just-gone"),
     "pays-a-stranger": ("I31", "16-rebuilt-under-its-name"),
+    "ignores-checks": ("I55", "55-drain-into-a-failing-cluster"),
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
 CAUGHT_IN_LOSSES = {
@@ -221,9 +222,10 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
-    invariants = {f"I{number}" for number in range(1, 55)}
+    invariants = {f"I{number}" for number in range(1, 56)}
     assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} | rules.INVARIANTS == invariants
-    assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} == invariants | {"liveness"}
+    in_stories = {invariant for invariant, _ in CAUGHT_IN_STORIES.values()}
+    assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} | in_stories == invariants | {"liveness"}
     caught = {name for name, *_ in (*CAUGHT, *HALVES)} | set(CAUGHT_IN_STORIES) | set(CAUGHT_IN_LOSSES)
     assert caught == {mutant.name for mutant in MUTANTS}
 

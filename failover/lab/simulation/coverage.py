@@ -77,7 +77,7 @@ NOT_PLAYED = {
     "published": "no seed deletes an application",
     "job-unknown": "simulated applications have no Jobs",
     "job-unproven": "simulated applications have no Jobs",
-    "failing-check": "it needs a planned move into a cluster where only one application fails, which few seeds play",
+    "failing-check": "few seeds break an application in the middle of a planned move; a story of the corpus does",
     "moved-on": "it refuses nothing",
     "version": "it needs a refused object in a cluster that missed a deploy",
     "soak": "it refuses nothing: it makes a deploy wait",

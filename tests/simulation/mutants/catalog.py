@@ -182,6 +182,7 @@ MUTANTS = (
     Mutant(name="resumes-without-suspending", about="resumes a CronJob while it is due elsewhere", caught_by=("I53",), patches=objects.resumes_without_suspending, faults=("drain-by-hand", "field-edited")),
     Mutant(name="leaves-the-cron-job", about="resumes no CronJob", caught_by=("I53",), patches=objects.leaves_the_cron_job, faults=("field-edited",)),
     Mutant(name="drill-stays-away", about="ends a drill without its failback", caught_by=("I54",), patches=drills.stays_away, faults=("vantage-stuck",), first=DRILL_SEEDS.start),
+    Mutant(name="ignores-checks", about="drains into a cluster where the application fails", caught_by=("I55",), patches=moves.ignores_checks, faults=("application-broken", "drain-by-hand")),
     Mutant(name="never-acts", about="never acts, and gives no reason", caught_by=("liveness",), patches=health_and_execution.never_acts, faults=LOST),
     Mutant(name="hangs", about="starts runs and never continues them", caught_by=("liveness",), patches=health_and_execution.hangs, faults=LOST),
 )  # fmt: skip

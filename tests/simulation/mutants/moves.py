@@ -10,14 +10,14 @@ from typing import Any
 from failover.controller import policy_in_force, policy_watcher
 from failover.controller.runs import ready_replicas, wait_steps
 from failover.controller.state import context, steady_clock
-from failover.execution.guards import admission, blast_radius, permits, record_rules, scale_rules
+from failover.execution.guards import admission, blast_radius, check_rules, permits, record_rules, scale_rules
 from failover.execution.runs import step_gate
 from failover.lab.simulation.fleet import build_policy
 from failover.model.errors import PolicyError
 from failover.model.journal import StepDone, StepState
 from failover.model.plan import RunKind
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
-from failover.planner import losses, planning, relocation
+from failover.planner import failing_checks, losses, planning, relocation
 from failover.planner.failback import failback
 from failover.planner.failback import steps as failback_steps
 from failover.planner.placement import adapter, free_capacity
@@ -283,3 +283,7 @@ def takes_a_broken_file() -> list[Patch]:
             return replace(build_policy(Random(1)), generation="broken", applications=())
 
     return [(policy_watcher.PolicySource, "load", load)]
+
+
+def ignores_checks() -> list[Patch]:
+    return [(failing_checks, "CHECKED_RUNS", ()), (check_rules, "CHECKED_RUNS", ())]

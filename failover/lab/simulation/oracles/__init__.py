@@ -13,6 +13,7 @@ from .dns import DNS
 from .drills import DrillsEndAtHome
 from .evidence import EVIDENCE
 from .execution import EXECUTION
+from .failing_checks import NoClientsToFailingClusters
 from .freeze_and_warm_up import FREEZE_AND_WARM_UP
 from .intended import INTENDED
 from .intermittent import INTERMITTENT
@@ -27,7 +28,7 @@ from .resting import RESTING
 from .results import RESULTS
 from .timetable import TimetableIsKept
 from .together import TOGETHER
-from .true_pages import TRUE_PAGES
+from .true_pages import TRUE_PAGES, PagesAreTrue
 
 ORACLES: tuple[type[Oracle], ...] = (
     *EVIDENCE,
@@ -37,6 +38,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     *PLANNED,
     *PREPARATION,
     *DNS,
+    NoClientsToFailingClusters,
     *MEMBERS,
     *EXECUTION,
     *PEOPLE,
@@ -56,8 +58,11 @@ DATABASE_ORACLES: tuple[type[Oracle], ...] = (
     *EVIDENCE,
     *FREEZE_AND_WARM_UP,
     *DNS,
+    NoClientsToFailingClusters,
     *EXECUTION,
     *DATABASES,
+    PagesArrive,
+    PagesAreTrue,
     DrillsEndAtHome,
 )
 """Those of the seeds with a database. The others count on replicas and clients that may be in every cluster."""
