@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import PAGER
@@ -35,19 +36,23 @@ class PagesArrive(Oracle):
         self.looked_at = float("-inf")
         self.lost_since: dict[tuple[str, str], float] = {}
         self.due: set[str] = set()
-        self.forgets = False
-        self.without_etcd_at: dict[str, float] = {}
-        """By controller: when it was last seen without a quorum."""
+        self.unstored_at: dict[str, float] = {}
+        """By controller: when it was last seen without a store that takes writes."""
+        self.forgotten: set[tuple[str, str]] = set()
+        """(notifier, key) of the pages that only a dead controller knew of. Nobody can deliver or resolve them (docs/limits.md)."""
 
     def see(self, event: trace.Event) -> None:
-        if isinstance(event, trace.FaultSwitched) and event.fault.startswith(FORGETTING):
-            self.forgets = True
-        if isinstance(event, trace.ControllerEvent) and event.what == "killed":
-            self.forgets |= event.at - self.without_etcd_at.get(event.holder, float("-inf")) <= self.SEEN_S
-        for process in self.world.processes if self.world.homes else ():
-            if process.alive and self.world.etcd_trouble(process.vantage):
-                self.without_etcd_at[process.holder] = event.at
-        if not self.world.policy.notifiers or event.at - self.looked_at < 1.0:
+        if not self.world.policy.notifiers:
+            return
+        disk = self.world.disk
+        for process in self.world.processes:
+            if process.alive and (disk.trouble or disk.tearing or self.world.etcd_trouble(process.vantage)):
+                self.unstored_at[process.holder] = event.at
+        if isinstance(event, trace.ControllerEvent):
+            unstored = event.at - self.unstored_at.get(event.holder, float("-inf")) <= self.SEEN_S
+            if event.what == "restored" or (event.what == "killed" and unstored):
+                self.forgotten |= self._unfinished() - self._stored()
+        if event.at - self.looked_at < 1.0:
             return
         self.looked_at = event.at
         self.lost_since = {key: self.lost_since.get(key, event.at) for key in confirmed_losses(self.world)}
@@ -56,8 +61,28 @@ class PagesArrive(Oracle):
             for (_, region), at in self.lost_since.items()
             if event.at - at >= self.SEEN_S
         }
+        self.due |= {one["topic"]["key"] for one in self._threads()}
+        self.forgotten -= self._stored()
+
+    def _threads(self) -> list[dict[str, Any]]:
         stored = json.loads(self.world.disk.documents.get("outbox", (0, "{}"))[1])
-        self.due |= {one["topic"]["key"] for one in stored.get("threads", ())}
+        return list(stored.get("threads", ()))
+
+    def _stored(self) -> set[tuple[str, str]]:
+        """The pages that the next leader finds in the store, and has to send or to resolve."""
+        return {
+            (one["notifier"], thread["topic"]["key"])
+            for thread in self._threads()
+            for one in thread["deliveries"]
+            if not one["resolved"] and (one["fired"] or one["unsure"] or not one["refused"])
+        }
+
+    def _unfinished(self) -> set[tuple[str, str]]:
+        """The pages that are open at a receiver, or due and not delivered yet."""
+        world = self.world
+        waiting = self.due - {_short(one.message.key) for one in world.receivers.received}
+        found = {(notifier, _short(key)) for notifier, key in world.receivers.open}
+        return found | {(one.name, key) for one in world.policy.notifiers for key in waiting}
 
     def settled(self, typed: Sequence[str]) -> None:
         world, fired = self.world, set[tuple[str, str]]()
@@ -67,12 +92,12 @@ class PagesArrive(Oracle):
                 fired.add(place)
             else:
                 self.must(place in fired, one.at, f"{place[1]} was resolved at {place[0]} before it was sent")
-        if self.forgets and len(world.processes) > 1:
-            return
-        for key in sorted(self.due):
+        for key in sorted(self.due - {name for _, name in self.forgotten}):
             self.must(key in {name for _, name in fired}, world.mono, f"{key} was never delivered")
         for notifier, key in left_open(world):
-            self.violated(world.mono, f"{key} was never resolved at {notifier}")
+            self.must(
+                (notifier, key) in self.forgotten, world.mono, f"{key} was never resolved at {notifier}"
+            )
 
 
 def _short(key: str) -> str:

@@ -22,6 +22,7 @@ class NoEmptyPlan(Oracle):
         "I11",
         "a run has targets: each lost replica is placed outside the sources, or listed as unplaced",
     )
+    sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -33,8 +34,14 @@ class NoEmptyPlan(Oracle):
         """The cluster of each change by a preparation. An evacuation counts what was added as its own."""
         self.scaled: set[str] = set()
         """The clusters in which any run has scaled. Replicas of ours that no move needs count as replacements."""
+        self.read_at: dict[tuple[str, str], float] = {}
+        """By controller and cluster: when it last read the workloads there."""
 
     def see(self, event: trace.Event) -> None:
+        if isinstance(event, trace.TargetRead):
+            if not event.objects:
+                self.read_at[event.holder, event.target] = event.at
+            return
         if isinstance(event, trace.Applied) and event.kind == "scale":
             self.scaled.add(event.target)
             by = self.runs.of_intent(event.intent)
@@ -80,7 +87,7 @@ class NoEmptyPlan(Oracle):
         """Check that the plan adds the replicas that it says it replaces, and that lost replicas match those of its
         sources.
 
-        The second check needs an unchanged fleet: no workload scaled or deleted by hand, no cluster missing from the policy.
+        The second check needs an unchanged fleet: no workload deleted, none scaled outside the sources, no cluster missing from the policy.
         """
         grown = sum(max(0, row.after - row.before) for row in part.placements)
         beside_stuck = sum(
@@ -111,12 +118,14 @@ class NoEmptyPlan(Oracle):
         if self.world.deleted or self.world.ever_left_out or self.world.ever_edited:
             return
         histories = (items for cluster in self.world.clusters.values() for items in cluster.history.values())
-        if sum(map(len, histories)) > len(self.prepared):
+        sources = {name: self.world.clusters[name] for name in run.plan.sources}
+        by_hand = sum(
+            by == "kubectl" and scaled in MAIN_WORKLOADS.values()
+            for one in sources.values()
+            for _, scaled, _, by in one.scaled_by
+        )
+        if sum(map(len, histories)) - by_hand > len(self.prepared):
             return
-        if any(
-            row[-1] == "kubectl" for name in run.plan.sources for row in self.world.clusters[name].scaled_by
-        ):
-            return  # no reading may have shown the number before the loss
         if any(at - cluster.stale_read_at < DECISION_DELAY_S for cluster in self.world.clusters.values()):
             return  # an API server answers from a stale cache: the controller cannot know better
         second_preparation = bool(self.prepared) and run.plan.prepares
@@ -124,14 +133,19 @@ class NoEmptyPlan(Oracle):
             return  # the replacements that ran there are lost too
         if set(self.prepared) & set(run.plan.sources) or second_preparation or self._moved_before(run, part):
             return  # clients need fewer there than are wanted
-        lost = sum(self.world.clusters[name].workloads[ref].wanted for name in run.plan.sources)
+        # A number that a person set around the controller's last reading, or after it, may be unknown to the plan.
+        numbers = [
+            one.wanted_since(ref, self.read_at.get((run.holder, name), 0.0) - DECISION_DELAY_S)
+            for name, one in sources.items()
+        ]
+        least, most = sum(map(min, numbers)), sum(map(max, numbers))
         books = sum(BOOKS in self.world.clusters[name].workloads for name in run.plan.sources)
         # Each other part loses its one replica in a source, and needs one in the standby cluster.
         others = len(self.world.parts[1:]) * (len(run.plan.sources) + 1) if ref == WEB else 0
         self.must(
-            lost <= part.lost <= lost + books + others,
+            least <= part.lost <= most + books + others,
             at,
-            f"{run.id}: {part.application} loses {part.lost}, and {lost} of {ref} are wanted in {list(run.plan.sources)}",
+            f"{run.id}: {part.application} loses {part.lost}, and {least} to {most} of {ref} are wanted in {list(run.plan.sources)}",
         )
 
     def _moved_before(self, run: TrackedRun, part: ApplicationPlan) -> bool:

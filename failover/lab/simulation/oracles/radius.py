@@ -202,10 +202,6 @@ class CapacityFloor(Oracle):
         ref = MAIN_WORKLOADS[application]
         demand = world.demand(ref) - sum(max(REPLICAS, world.ready(name, ref)) for name in gone)
         demand -= REPLICAS * len(world.idle_standbys(application) - gone)
-        for cluster in (one for name, one in world.clusters.items() if name not in gone):
-            # The conflict storm's number becomes the resting one, as any person's does.
-            theirs = [number for _, one, number, by in cluster.scaled_by if one == ref and by == "somebody"]
-            demand -= max(0, REPLICAS - theirs[-1]) if theirs else 0
         dead = sum(map(world.is_dead, clusters)) if run.plan.run_kind in UNPLANNED else 0
         return demand * (len(clusters) - dead) // len(clusters) if dead else demand
 
