@@ -3,7 +3,7 @@
 It reads records and never the controller's record sets, so that oracles do not share a mistake of the product's reading.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from random import Random
 
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
@@ -34,6 +34,11 @@ class SteeredName:
     records: tuple[RoutingRecord, ...]
     clusters: dict[str, ClusterEntry]
     weights: tuple[Weight, ...]
+    taken_for_ours: dict[tuple[str, str], Weight] = field(default_factory=dict)
+    """The records to which the owner last gave the very weight that failover had set, each with its baseline weight before that.
+
+    The zone then holds the same as without the owner's write, so the failback may restore that baseline (docs/limits.md).
+    """
 
     @property
     def name(self) -> str:

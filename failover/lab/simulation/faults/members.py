@@ -38,18 +38,27 @@ def _write(world: SimulatedWorld, keys: Collection[tuple[str, str]]) -> None:
     ]
     written = (f"{one.identifier} {one.record_type} {one.weight}" for one in records if one.key in keys)
     world.log(f"the owner writes {', '.join(written)}")
+    memory = parse_memory(_held(world).remembered)
+    for one in (one for one in records if one.key in keys):
+        steered.taken_for_ours.pop(one.key, None)
+        line = memory.get(one.key)
+        if line is not None and line.set_to == one.weight and not isinstance(line.resting, str):
+            steered.taken_for_ours[one.key] = line.resting
     world.zones[ZONE].set_routing(steered.name, records)
 
 
 def _edit_a_weight(world: SimulatedWorld, dice: Random) -> None:
-    """The new weight differs from the present one, and from our last one: nothing could tell the owner's weight from ours if they were equal."""
+    """The new weight may be one that a failback has set too: see `SteeredName.taken_for_ours`."""
     steered, held = _steered(world), _held(world).records
     identifier = dice.choice(sorted({one.identifier for one in steered.records if one.weight}))
-    present = {one.weight for one in held if one.identifier == identifier}
-    ours = parse_memory(_held(world).remembered).values()
-    last = {line.set_to for line in ours if line.identifier == identifier}
-    others = [one for one in steered.weights if one not in present]
-    weight = dice.choice([one for one in others if one not in last] or others)
+    present = {one.weight for one in steered.records if one.identifier == identifier}
+    stages = {
+        line.set_to
+        for line in parse_memory(_held(world).remembered).values()
+        if line.identifier == identifier
+    }
+    held_now = {one.weight for one in held if one.identifier == identifier}
+    weight = dice.choice([one for one in steered.weights if one not in held_now or one in stages - present])
     steered.records = tuple(
         replace(one, weight=weight) if one.identifier == identifier else one for one in steered.records
     )

@@ -122,7 +122,12 @@ def _differing(
     weights = steered.switches(held)
     for one, own in zip(held.records, steered.records, strict=False):
         cluster = steered.cluster_of(own)
-        if one != own and cluster in clusters and not (cluster in empty and not weights[cluster]):
+        earlier = replace(own, weight=steered.taken_for_ours.get(own.key, own.weight))
+        if (
+            one not in (own, earlier)
+            and cluster in clusters
+            and not (cluster in empty and not weights[cluster])
+        ):
             yield f"{_difference(one, own)} as its owner wrote"
 
 
