@@ -231,6 +231,7 @@ def of_alerts(status: Status, found: list[Outage]) -> Iterator[Condition]:
                 severity=PAGE if item["page"] else INFO,
                 sentence=item["sentence"] + (more if first else ""),
                 since=item.get("since"),
+                commands=tuple(item.get("commands", ())),
                 shown=shown if first else Shown.NOWHERE,
                 rank=Rank.NONE,
                 summary="",

@@ -222,6 +222,7 @@ def test_two_silent_vantages_warn_because_a_loss_could_not_be_seen() -> None:
         await said(fleet, "cordon", target="vantage/elsewhere", reason="upgrade")
         await fleet.clock.sleep(30)
         assert alerts(fleet)["vantage-cordoned"] == ["elsewhere"]
+        assert alert(fleet, "vantage-cordoned")["commands"] == ["failover uncordon vantage/elsewhere"]
         assert "loss-unseen" not in alerts(fleet)
         await said(fleet, "cordon", target="vantage/v-north")
         await fleet.until(lambda: "loss-unseen" in alerts(fleet), seconds=60)

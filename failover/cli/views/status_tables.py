@@ -400,7 +400,8 @@ def _vantage_line(status: Status) -> str:
     """`Vantages: 4 of 5 report; south: silent for 16 s`."""
     trouble = []
     for item in status["vantages"]:
-        found = cordons_of(status, [f"vantage/{item['name']}"])
+        target = f"vantage/{item['name']}"
+        found = [f"{one} (until `failover uncordon {target}`)" for one in cordons_of(status, [target])]
         if item["state"] != "ok":
             found.insert(
                 0, item["state"] + (f", last seen {age(item['seen_at'])} ago" if item["seen_at"] else "")

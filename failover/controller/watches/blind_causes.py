@@ -318,6 +318,7 @@ def _vantages(context: Context, judged: dict[ClusterName, Verdict]) -> Iterator[
                 code="vantage-cordoned",
                 subject=name,
                 sentence=f"vantage {name} has no vote, {cordon.by} cordoned it{why}",
+                commands=(f"failover uncordon {cordon.target}",),
             )
     for alert in context.judgement.alerts:
         if alert.code in OF_VANTAGES and alert.subject not in gone | people.cordoned_vantages:

@@ -461,10 +461,6 @@ async def _end_operator_restrictions(world: SimulatedWorld, lasting: Collection[
         await world.clock.sleep(1.0)
     if acks:
         await world.command("ack")
-    controller = world.acting.controller if world.acting is not None else None
-    for cordon in controller.context.operator_state.cordons if controller is not None else ():
-        if str(cordon.target).startswith("vantage/"):  # the command that ends the fault has met no leader
-            await world.command("uncordon", target=str(cordon.target))
 
 
 class CoverageCounts:

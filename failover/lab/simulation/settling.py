@@ -23,8 +23,6 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
     """Returns the commands that a controller accepted. `is_settled`: whether the operator need not wait for another."""
     typed: list[str] = []
     since = world.mono
-    for cluster in world.clusters.values():  # a storm that no write has met yet ends with the other faults
-        cluster.faults.conflicts = 0
     while len(typed) < COMMANDS_MAX and world.mono - since < PATIENCE_S:
         offered, busy = _offered(world)
         if not offered and not busy and is_settled() and not any(not_the_owners(world)):
@@ -102,6 +100,8 @@ def _request(words: list[str]) -> dict[str, Any]:
             return {"verb": "ack", "target": target, "identity": True}
         case ["database", *_] if request := request_of(words):
             return start | request
+        case ["uncordon", target]:
+            return {"verb": "uncordon", "target": target}
         case ["resume"]:
             return {"verb": "resume"}
     return {}
