@@ -357,6 +357,8 @@ class StepProgress:
     """When the latest intent was journaled. Its result may be read back much later."""
     scaled_version: str = later("")
     """The resourceVersion of the workload or autoscaler after a scale step's change has landed."""
+    collided: bool = later(False)
+    """Somebody else wrote between the reading and the write of some attempt."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -221,6 +221,7 @@ def _effected(run: Run, event: EffectRecorded, entry: JournalEntry) -> Run:
         before,
         state=state,
         result=event.result,
+        collided=before.collided or event.result is EffectResult.CONFLICT,
         not_before=event.not_before,
         since=entry.at,
         note=event.detail,

@@ -64,7 +64,12 @@ def _events(run: Run) -> Iterator[Event]:
     yield run.opened_at, run, None
     for step in run.plan.scales:
         progress = run.steps[step.id]
-        if touched(progress) or _landed_unnoticed(run, step) or _may_have_landed(step, progress):
+        if (
+            touched(progress)
+            or _landed_unnoticed(run, step)
+            or _may_have_landed(step, progress)
+            or _was_outrun(run, step)
+        ):
             # Each write names the version that it replaces, so writes land in the order of sending. Answers may come much later.
             yield progress.intended_at or progress.since, run, step
 
@@ -73,6 +78,14 @@ def _may_have_landed(step: ScaleStep, progress: StepProgress) -> bool:
     """Whether a write of replicas may have been taken for lost, because it was read back from a stale cache."""
     retried = progress.attempts > 1 or progress.result is EffectResult.UNAVAILABLE
     return step.field is ScaleField.REPLICAS and progress.intent is not None and retried
+
+
+def _was_outrun(run: Run, step: ScaleStep) -> bool:
+    """Whether another manager's write collided with a step that adds replicas, and left nothing for the step to add."""
+    progress = run.steps[step.id]
+    adds = step.field is ScaleField.REPLICAS and step.after > step.before
+    lost = run.plan.run_kind.answers_loss and step.cluster in run.plan.sources
+    return adds and not lost and progress.state is StepState.DONE and progress.result is EffectResult.CONFLICT
 
 
 def _landed_unnoticed(run: Run, step: ScaleStep) -> bool:
@@ -182,9 +195,12 @@ def _with_replicas(
     progress, earlier = run.steps[step.id], known.replicas_write
     drained_from = known.resting.replicas if step.cluster in run.plan.sources else 0
     owner = owner_of(seen, known.set_to, earlier, drained_from=drained_from)
-    if owner is Owner.PERSON and seen.number and not known.resting.autoscaled:
+    # A write that collides with ours, and goes a part of the same way, does not say how many replicas the cluster should keep.
+    on_the_way = progress.collided and step.before < seen.number <= step.after
+    if owner is Owner.PERSON and seen.number and not (known.resting.autoscaled or on_the_way):
         known = replace(known, resting=replace(known.resting, replicas=seen.number), set_to=seen.number)
     if not landed:
+        known = replace(known, set_to=step.after) if _was_outrun(run, step) else known
         return replace(known, replicas_write=_unanswered(earlier, step, progress, owner))
     return replace(known, set_to=step.after, replicas_write=last_write(step, progress))
 
