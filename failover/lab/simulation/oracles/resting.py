@@ -91,13 +91,17 @@ class RestingOracle(Oracle, ABC):
         for at, name, number, manager in self.by_people(ref):
             left = self.left_at.get(name, at) < at
             lowered_by_tool = manager == "argocd" and left and number < max(found[name])
+            sent = [one for when, one in self.sent[name, ref] if when <= at]
+            on_the_way = (
+                manager == "somebody" and bool(sent) and number <= sent[-1]
+            )  # it collided with that write
             ever[name].add(number)
             if self._passes_for_ours(name, ref, at, number):
                 found[name] = set(ever[name])
             else:
                 found[name] = {
                     number,
-                    *(found[name] if not number or lowered_by_tool or ref == BOOKS else ()),
+                    *(found[name] if not number or lowered_by_tool or on_the_way or ref == BOOKS else ()),
                 }
         return found
 
