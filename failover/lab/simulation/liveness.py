@@ -168,7 +168,10 @@ def _is_explained(
         return True  # no controller can know of the loss
     codes = HOLDS
     codes |= CANNOT_CHANGE if _changes_are_hindered(world) else frozenset()
-    codes |= CANNOT_JUDGE if _votes_are_hindered(world) or _lost_its_quorum(world) else frozenset()
+    cordoned = any(one["cordoned"] for one in status["vantages"])  # a person's order, like a pause
+    codes |= (
+        CANNOT_JUDGE if _votes_are_hindered(world) or _lost_its_quorum(world) or cordoned else frozenset()
+    )
     regions = {world.region_of(name) for name in lost}
     return (
         bool(_warnings(world, status, codes))
