@@ -153,6 +153,8 @@ def _is_mended(status: Status, run: Run) -> bool:
 
     An incomplete drain or deletion leaves too much rather than too little, so it never counts as mended.
     """
+    if run["run_kind"] == "fencing":
+        return _has_one_writer(status, run["domain"].removeprefix("database/"))
     names, ended = set(run["applications"]), seconds_of(run["closed_at"])
     applications = [one for one in status["applications"] if one["name"] in names]
     if run["run_kind"] not in RESTORING or len(applications) < len(names):
@@ -174,6 +176,15 @@ def _is_mended(status: Status, run: Run) -> bool:
     )
     differs = any(one["application"] in names for one in status.get("differences", ()))
     return read and complete and dns_is_known and not differs
+
+
+def _has_one_writer(status: Status, name: str) -> bool:
+    """Whether every old writer of the database has been stopped since, or has become a standby database."""
+    return any(
+        one["name"] == name
+        and all(found["code"] not in ("unfenced", "two-writers") for found in one["findings"])
+        for one in status.get("databases", ())
+    )
 
 
 def _is_unread(run: Run, now: float) -> bool:

@@ -428,3 +428,16 @@ def test_a_copy_keeps_its_source_while_that_is_seen_to_write() -> None:
         assert actions(fleet) == [("promote", SOUTH)]
 
     play(story, database_policy(members=3, driver=Driver.PATRONI))
+
+
+def test_a_fencing_that_failed_stops_paging_once_the_old_writer_is_stopped() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.until(lambda: fleet.published() == [SOUTH], seconds=200, step=1.0)
+        fleet.faults(NORTH).ignores = True
+        await fleet.revive(NORTH)
+        await fleet.until(lambda: "run-partial" in fleet.pages(), seconds=120, step=1.0)
+        fleet.orders.configure(NORTH, fenced=True, source=None)
+        await fleet.until(lambda: not fleet.pages(), seconds=60, step=1.0)
+
+    play(story, database_policy(**UNFENCED))
