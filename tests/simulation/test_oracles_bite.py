@@ -222,7 +222,7 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
-    invariants = {f"I{number}" for number in range(1, 56)}
+    invariants = {f"I{number}" for number in range(1, 57)}
     assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} | rules.INVARIANTS == invariants
     in_stories = {invariant for invariant, _ in CAUGHT_IN_STORIES.values()}
     assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} | in_stories == invariants | {"liveness"}
