@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BOOKS
 from failover.lab.simulation.world import PACE, SimulatedWorld
+from failover.model.ids import ClusterName
 from failover.model.journal import RunClosed, RunOpened
 from failover.model.plan import RunKind
 from failover.model.steps import ObjectStep, ScaleStep
@@ -71,6 +72,8 @@ class PreparedForNothingGoes(Oracle):
         super().__init__(world, runs)
         self.standing: dict[str, TrackedRun] = {}
         """Preparations that added something, and that no later run claimed."""
+        self.added: dict[tuple[str, str], tuple[str, float]] = {}
+        """By cluster and workload: the preparation that set its replicas last, and when. Autoscalers have an oracle of their own."""
         self.disturbed_at = 0.0
 
     def see(self, event: trace.Event) -> None:
@@ -82,6 +85,9 @@ class PreparedForNothingGoes(Oracle):
             run = self.runs.of_intent(event.intent)
             if run is not None and run.plan.prepares:
                 self.standing[run.id] = run
+                step = self.runs.step_of(event.intent)
+                if isinstance(step, ScaleStep) and not self.world.is_autoscaled(step.workload):
+                    self.added[event.target, event.workload] = (run.id, event.at)
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, RunOpened | RunClosed):
             return
         run = self.runs.by_id.get(event.entry.run)
@@ -112,16 +118,14 @@ class PreparedForNothingGoes(Oracle):
 
     def settled(self, typed: Sequence[str]) -> None:
         """Automation does not undo a preparation that a restored journal has lost. The commands that `status` offers must."""
-        for name in sorted(self.standing.keys() & self.world.lost_runs):
-            for step in self.standing[name].plan.scales:
-                scaled = self.world.clusters[step.cluster].scaled_by
-                writes = [(number, manager) for _, ref, number, manager in scaled if ref == step.workload]
+        forgotten = self.standing.keys() & self.world.lost_runs
+        for (cluster, workload), (name, at) in sorted(self.added.items()):
+            if name in forgotten:
+                scaled = self.world.clusters[ClusterName(cluster)].scaled_by
                 self.must(
-                    not any(
-                        number == step.after and who.startswith("failover") for number, who in writes[-1:]
-                    ),
+                    any(when > at and str(ref) == workload for when, ref, _, _ in scaled),
                     self.world.mono,
-                    f"{step.cluster} still runs the replicas that {name} added, after {list(typed)}",
+                    f"{cluster} still runs the replicas of {workload} that {name} added, after {list(typed)}",
                 )
 
     def _applications(self, run: TrackedRun) -> set[str]:
