@@ -118,6 +118,7 @@ CAUGHT = (
     ("unjoin-cascades", "I39", 1),
     ("moves-one-part", "I40", 7),
     ("empties-a-published-cluster", "I40", 39),
+    ("empties-a-published-cluster", "I56", 39),
     ("trusts-any-owner", "I41", 8),
     ("proves-in-the-plan-alone", "I41", 72),
     ("deletes-and-goes-on", "I42", 8),

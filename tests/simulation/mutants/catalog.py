@@ -132,7 +132,7 @@ MUTANTS = (
     Mutant(name="home-unready", about="returns clients before replicas are ready", caught_by=("I26", "I10"), patches=moves.home_unready, faults=("drain-by-hand", "pods-slow", "pods-slow", "pods-slow")),
     Mutant(name="home-without-names", about="fails back the replicas but not the DNS names", caught_by=("I26",), patches=moves.home_without_names, faults=("drain-by-hand", *LOST)),
     Mutant(name="moves-one-part", about="opens a cluster for one workload of several, and sends clients there", caught_by=("I40",), patches=moves.moves_one_part, faults=LOST),
-    Mutant(name="empties-a-published-cluster", about="stops workloads in a cluster that keeps its clients", caught_by=("I40",), patches=moves.empties_a_published_cluster, faults=LOST),
+    Mutant(name="empties-a-published-cluster", about="stops workloads in a cluster that keeps its clients", caught_by=("I40", "I56"), patches=moves.empties_a_published_cluster, faults=LOST),
     Mutant(name="tidies-up", about="scales down the lost region", caught_by=("I27",), patches=health_and_execution.tidies_up, faults=LOST),
     Mutant(name="ignores-doubt", about="acts on a restored journal without asking a person", caught_by=("I28",), patches=health_and_execution.ignores_doubt, faults=("backup-taken", "database-restored", "region-killed", "region-silent", "policy-edited", "cordon-vantage")),
     Mutant(name="half-a-policy", about="uses a policy that was never in force", caught_by=("I29",), patches=moves.half_a_policy, faults=LOST),
