@@ -28,6 +28,7 @@ def test_both_moves_fail_back_in_any_order(release: str, order: tuple[str, str])
         await fleet.crash()
         for name, wanted in recorded["world"]["replicas"].items():
             fleet.clusters[name].set_replicas(WEB, wanted, "failover-e1")
+            fleet.clusters[name].baselines = ""  # the earlier release wrote no copy
         assert world_of(fleet) == recorded["world"]
         fleet.disk.documents = {key: tuple(value) for key, value in recorded["documents"].items()}
         fleet.disk.journal = [from_plain(JournalEntry, entry) for entry in recorded["journal"]]
