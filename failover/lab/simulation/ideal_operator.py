@@ -45,7 +45,7 @@ class IdealOperator:
         """Replicas that the operator added: (time from which they are ready, number)."""
         self._failures: dict[ClusterName, Failure] = {}
         self._names = tuple(world.clusters)
-        self._resolvers = Resolvers()
+        self._resolvers = Resolvers[ClusterName | None]()
 
     def measure(self) -> float:
         """The share that would be lost now. Call it each second."""
