@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from failover.status import of_applications, of_automation, of_controllers, of_fleet, of_members, of_outages
+from failover.model.verdict import Vote
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.of_clients import of_failing_clients
@@ -73,8 +74,16 @@ def _without_echoes(status: Status, merged: Mapping[tuple[str, str], Condition])
             yield replace(one, shown=Shown.NOWHERE, rank=Rank.NONE)
         elif one.code == "run-partial" and _needs_no_page(status, one.subject, merged.values()):
             yield replace(one, severity=Severity.WARN, commands=())
+        elif one.code == "frozen" and _is_all_clear(status):
+            yield replace(one, severity=Severity.WARN)
         else:
             yield replace(one, shown=Shown.NOTE, rank=Rank.DIFFERENCE) if key in gone else one
+
+
+def _is_all_clear(status: Status) -> bool:
+    """Whether no vantage sees a cluster fail. A freeze then only waits for its end, and needs nobody."""
+    votes = (vote for one in status["clusters"] for signal in one["signals"] for vote in signal["votes"])
+    return all(one["serves"] for one in status["clusters"]) and all(one["vote"] != Vote.DOWN for one in votes)
 
 
 def _needs_no_page(status: Status, run_id: str, conditions: Iterable[Condition]) -> bool:

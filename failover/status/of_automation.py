@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 from failover.model.text import capitalised, counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
-from failover.status.document import Pause, Run, Status
+from failover.status.document import Cluster, Pause, Run, Status
 from failover.status.of_members import copy_trouble
-from failover.status.outages import OPEN
+from failover.status.outages import MOVES_AWAY, OPEN, domains_of
 from failover.status.table import UNLISTED_NOTICE
 from failover.status.times import ago, is_current, seconds_of
 
@@ -128,8 +128,7 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
         elif run["state"] == "running":
             yield _running(run, carried_on=is_current(status))
         elif _is_incomplete(run) and now - seconds_of(run["closed_at"]) < PARTIAL_S:
-            later = (one for one in status["runs"][number + 1 :] if one["run_kind"] != "preparation")
-            if {name for one in later for name in one["applications"]}.isdisjoint(run["applications"]):
+            if not any(_supersedes(one, run) for one in status["runs"][number + 1 :]):
                 yield Condition.of(
                     "run-partial",
                     run["id"],
@@ -143,9 +142,25 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
                 )
 
 
+def _supersedes(later: Run, run: Run) -> bool:
+    """Whether a later run has taken on an application of an incomplete run, or has brought home what a failback left out."""
+    if (run["run_kind"], later["run_kind"], later["state"]) == ("failback", "failback", "done") and later[
+        "domain"
+    ] == run["domain"]:
+        return True
+    return later["run_kind"] != "preparation" and not set(later["applications"]).isdisjoint(
+        run["applications"]
+    )
+
+
 def _title(run: Run) -> str:
     """For example `evacuation of region/north`."""
     return f"{run['run_kind']} of {run['domain']}"
+
+
+def _was_left(cluster: Cluster, run: Run) -> bool:
+    """Whether the run moved away from this cluster. When it answers again, it has no fresh inventory at first."""
+    return run["run_kind"] in MOVES_AWAY and run["domain"] in domains_of(cluster)
 
 
 def _is_mended(status: Status, run: Run) -> bool:
@@ -163,7 +178,7 @@ def _is_mended(status: Status, run: Run) -> bool:
     read = all(
         one["inventory_fresh"] and seconds_of(one["inventory_at"]) > ended + READ_S
         for one in status["clusters"]
-        if one["serves"] and one["name"] in places
+        if one["serves"] and one["name"] in places and not _was_left(one, run)
     )
     complete = all(
         one["ready"] >= one["wanted"]

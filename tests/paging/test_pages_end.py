@@ -63,6 +63,14 @@ def test_an_incomplete_run_pages_until_its_replicas_are_ready() -> None:
     assert "run-partial" in pages(status), "an old inventory proves nothing"
 
 
+def test_an_incomplete_failback_is_forgotten_once_another_has_brought_the_rest_home() -> None:
+    status = run(healthy_fleet(), "partial", kind="failback")
+    status["runs"][0]["applications"] = ["ledger"]
+    assert "run-partial" in {one.code for one in conditions_of(status, time.time())}
+    status["runs"].append(status["runs"][0] | {"id": "second", "state": "done", "applications": ["shop"]})
+    assert "run-partial" not in {one.code for one in conditions_of(status, time.time())}
+
+
 def test_a_single_writer_that_an_evacuation_left_behind_keeps_its_run_paging() -> None:
     async def story() -> None:
         fleet = await a_fleet_with_a_writer("north-1")
