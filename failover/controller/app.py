@@ -177,6 +177,8 @@ class Controller:
         if self.ports.shared_store is not None and not self.alone and route.leader:
             require_leader(context)
         try:
+            if route is api.RESUME and context.doubt:
+                await self._baselines.read_unread()  # so that this review also covers what they prove
             answer = await self.commands.execute(route, request, caller)
             if route is api.RESUME:
                 await self.election.pass_newer_fence()

@@ -14,13 +14,13 @@ from failover.kube.apply.checks import check_object_rights
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import StatusReader, read_readiness
 from failover.kube.apply.removal import ObjectRemover
-from failover.kube.baselines import read_baselines, write_baselines
 from failover.kube.claims import Claims
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import Connection, Transport
 from failover.kube.cron_jobs import CronJobs
 from failover.kube.direct import DirectRequests
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE, FENCE_PATH, epoch_of
+from failover.kube.fence_copies import read_copy, write_copy
 from failover.kube.follower import Follower
 from failover.kube.inventory import assemble
 from failover.kube.neighbours import workloads_beside
@@ -45,6 +45,7 @@ from failover.model.errors import (
     TargetError,
     Unavailable,
 )
+from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, ClusterName, Epoch
 from failover.model.inventory import RESTARTED_FOR, ClusterInventory, RightProblem, WorkloadState
 from failover.model.malformed import why_malformed
@@ -375,10 +376,10 @@ class KubeCluster:
     async def raise_fence(self, permit: Permit, change: RaiseFence) -> None:
         """Write our epoch into the fence ConfigMap, upwards only. Raises FencedOff if it holds a higher one."""
         await self._identify(permit, change.cluster_uid)
-        try:
-            await self._raise_fence(permit, change)
-        except Conflict:  # the copy of the baselines shares the ConfigMap, and must not delay a run
-            await self._raise_fence(permit, change)
+        for _ in CopyKey:  # each copy shares the ConfigMap, and must not delay a run
+            with suppress(Conflict):
+                return await self._raise_fence(permit, change)
+        return await self._raise_fence(permit, change)
 
     async def _raise_fence(self, permit: Permit, change: RaiseFence) -> None:
         try:
@@ -430,11 +431,11 @@ class KubeCluster:
                 target=self.name,
             ) from None
 
-    async def read_baselines(self) -> str:
-        return await read_baselines(self.direct)
+    async def read_copy(self, key: CopyKey) -> str:
+        return await read_copy(self.direct, key)
 
-    async def write_baselines(self, permit: Permit, cluster_uid: str, *, before: str, after: str) -> None:
-        await write_baselines(self.direct, permit, cluster_uid, before, after)
+    async def write_copy(self, permit: Permit, uid: str, key: CopyKey, *, before: str, after: str) -> None:
+        await write_copy(self.direct, permit, uid, key, before, after)
 
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         """A Kubernetes Event on the changed object. `kubectl describe` finds it by the object's UID."""

@@ -1,11 +1,11 @@
 """The copy of the baseline replicas that each cluster keeps in its fence ConfigMap, and its text."""
 
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
-from failover.model.codec import canonical_json, digest, from_newer, later, to_plain
+from failover.model.codec import later
+from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.policy import WorkloadRef
 from failover.model.resting import FormerLimits
@@ -55,20 +55,9 @@ class BaselineCopy:
     left_out: int = later(0)
 
 
-def text_of_copy(copy: BaselineCopy) -> str:
-    """JSON with a checksum, by which a reader notices an edit."""
-    plain = to_plain(copy)
-    return canonical_json(plain | {"checksum": digest(plain)[:16]})
-
-
 def copy_in(text: str) -> BaselineCopy | None:
-    """None for a text that is empty, damaged or edited. Skips fields that a later release has added."""
-    try:
-        plain = json.loads(text)
-        if not isinstance(plain, dict) or plain.pop("checksum", None) != digest(plain)[:16]:
-            return None
-        copy: BaselineCopy = from_newer(BaselineCopy, plain)
-    except (ValueError, TypeError, RecursionError):
+    """None for a text that is empty, damaged or edited."""
+    if (copy := decoded_copy(BaselineCopy, text)) is None:
         return None
     rows = (row for one in copy.workloads for row in one.clusters.values())
     return copy if all(min(row.replicas, row.set_to, row.waived) >= 0 for row in rows) else None

@@ -18,6 +18,7 @@ from failover.model.changes import (
     ScaleChange,
 )
 from failover.model.cron_jobs import CronJobState
+from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
 from failover.model.inventory import ClusterInventory, RightProblem, WorkloadState
 from failover.model.journal import Entry, JournalEntry
@@ -212,14 +213,14 @@ class Cluster(Protocol):
         """Write the epoch into the fence ConfigMap, upwards only. FencedOff if it is higher already."""
         ...
 
-    async def read_baselines(self) -> str:
-        """The copy of the baselines in the fence ConfigMap, "" if there is none. Raises NotFound without the ConfigMap."""
+    async def read_copy(self, key: CopyKey) -> str:
+        """A copy in the fence ConfigMap, "" if there is none. Raises NotFound without the ConfigMap."""
         ...
 
-    async def write_baselines(self, permit: Permit, cluster_uid: str, *, before: str, after: str) -> None:
-        """Replace that copy, and leave the epoch as it is.
+    async def write_copy(self, permit: Permit, uid: str, key: CopyKey, *, before: str, after: str) -> None:
+        """Replace that copy in the cluster of this `uid`, and leave the epoch as it is.
 
-        Raises Conflict if the copy is no longer `before`, and FencedOff if the fence has a later epoch than the permit.
+        Raises Conflict if the copy is no longer `before`, and FencedOff if the key is fenced and the fence has a later epoch than the permit.
         """
         ...
 

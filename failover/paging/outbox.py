@@ -3,22 +3,25 @@
 A notifier gets a thread's `firing` message until it has accepted it, and its `resolved` message only after that.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from failover.model.codec import digest
 from failover.model.notifier import Event, Notifier
 from failover.paging.topics import NEWS, Topic
 
 GIVE_UP_AFTER = timedelta(hours=24)
 """From the end of a thread."""
 ENDED_MAX = 500
+FINISHED_MAX = 500
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delivery:
     """One thread at one notifier. `refused`: why its receiver refused the last message for good. `instead_of`: the notifier
     whose `otherwise` this one is. `unsure`: an attempt broke off, so its page may be open there.
+    `adopted`: only the copy in a cluster says that it has fired, and that copy may be outdated.
     """
 
     notifier: str
@@ -27,6 +30,7 @@ class Delivery:
     refused: str = ""
     instead_of: str = ""
     unsure: bool = False
+    adopted: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,10 +76,14 @@ class Trouble:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outbox:
-    """As it is stored. Threads are in the order in which they began."""
+    """As it is stored. Threads are in the order in which they began.
+
+    `finished`: the fingerprints of the latest threads that were dropped, so that an outdated copy does not bring them back.
+    """
 
     threads: tuple[Thread, ...] = ()
     troubles: tuple[Trouble, ...] = ()
+    finished: tuple[str, ...] = ()
 
     @property
     def open_topics(self) -> list[Topic]:
@@ -107,6 +115,18 @@ class Outbox:
 
 def _in_order(threads: Collection[Thread]) -> tuple[Thread, ...]:
     return tuple(sorted(threads, key=lambda one: (one.began, one.topic.key)))
+
+
+def fingerprint(thread: Thread) -> str:
+    return digest(thread.id)[:12]
+
+
+def with_finished(outbox: Outbox, threads: Iterable[Thread]) -> Outbox:
+    return replace(outbox, finished=_latest(*outbox.finished, *map(fingerprint, threads)))
+
+
+def _latest(*fingerprints: str) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(fingerprints))[-FINISHED_MAX:]
 
 
 def wants(notifier: Notifier, topic: Topic) -> bool:
@@ -174,8 +194,10 @@ def advance(
         ):
             threads.append(thread)
     dropped = {one.id for one in [one for one in threads if one.ended is not None][:-ENDED_MAX]}
-    return Outbox(
-        threads=_in_order([one for one in threads if one.id not in dropped]),
+    kept = {one.id: one for one in threads if one.id not in dropped}
+    return replace(
+        with_finished(outbox, (one for one in outbox.threads if one.id not in kept)),
+        threads=_in_order(kept.values()),
         troubles=tuple(one for one in outbox.troubles if one.notifier in names),
     )
 
@@ -203,7 +225,7 @@ def after_attempt(outbox: Outbox, sent: Thread, notifier: str, event: Event, *, 
     if refused:
         after = replace(before, refused=refused) if before.fired == (event is Event.RESOLVED) else before
     else:
-        after = replace(before, fired=True, resolved=event is Event.RESOLVED, refused="")
+        after = replace(before, fired=True, resolved=event is Event.RESOLVED, refused="", adopted=False)
     return outbox.with_thread(thread.with_delivery(after))
 
 
@@ -246,7 +268,8 @@ def merged(base: Outbox, ours: Outbox, stored: Outbox, *, keep_open: bool) -> Ou
             found[thread.id] = replace(other, ended=other.ended or thread.ended, calm_since=calm)
     kept = [one for one in found.values() if before.get(one.id) != one]  # the others have been finished here
     troubles = stored.troubles if ours.troubles == base.troubles else ours.troubles
-    return Outbox(threads=_one_open_for_each_key(_in_order(kept)), troubles=troubles)
+    finished = _latest(*stored.finished, *sorted(set(ours.finished) - set(base.finished)))
+    return Outbox(threads=_one_open_for_each_key(_in_order(kept)), troubles=troubles, finished=finished)
 
 
 def _one_open_for_each_key(threads: Sequence[Thread]) -> tuple[Thread, ...]:

@@ -11,6 +11,7 @@ from failover.lab.twins.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.baselines import copy_in
 from failover.model.errors import LocalFault, Refused
+from failover.model.fence_copies import CopyKey
 from failover.model.ids import ClusterName
 from failover.model.inventory import Autoscaler
 from failover.model.journal import BaselinesRecovered, RunState
@@ -23,7 +24,7 @@ EVACUATED = {"north-1": (6, 6), "south-1": (6, 9), "west-1": (6, 9)}
 
 def copied(fleet: TwinFleet, cluster: str) -> dict[str, tuple[int, int]] | None:
     """By cluster: the baseline and failover's number, as this cluster's copy has them. None without a valid copy."""
-    copy = copy_in(fleet.clusters[ClusterName(cluster)].baselines)
+    copy = copy_in(fleet.clusters[ClusterName(cluster)].copies[CopyKey.BASELINES])
     if copy is None:
         return None
     return {name: (row.replicas, row.set_to) for one in copy.workloads for name, row in one.clusters.items()}
@@ -60,14 +61,14 @@ async def restore(fleet: TwinFleet, backup: StoreDisk) -> None:
     await fleet.crash()
     fleet.disk = backup
     controller = fleet.boot()
-    await fleet.until(lambda: controller.acting, seconds=60)
+    await fleet.until(lambda: controller.acting and controller.context.doubt, seconds=60)
     await controller.command({**PERSON, "verb": "resume"})
 
 
 def test_a_copy_exists_from_the_first_move_and_is_emptied_by_the_failback() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        assert [one.baselines for one in fleet.clusters.values()] == ["", "", ""]
+        assert [one.copies[CopyKey.BASELINES] for one in fleet.clusters.values()] == ["", "", ""]
         await lose_north(fleet)
         await fleet.until(lambda: copied(fleet, "south-1") == copied(fleet, "west-1") == EVACUATED, seconds=5)
         fleet.revive_cluster("north-1")
@@ -106,6 +107,31 @@ def test_the_baseline_of_a_lost_cluster_survives_the_journal_in_the_other_cluste
         assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([6, 6, 6], 3)
         assert recoveries(fleet) == 1
         await fleet.until(lambda: copied(fleet, "west-1") == {} and not offered(fleet), seconds=30, step=1.0)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_copy_alone_proves_that_the_journal_was_restored() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        backup = fleet.disk.copy()
+        await lose_north(fleet)
+        await fleet.until(lambda: copied(fleet, "west-1") == EVACUATED, seconds=5)
+        await fleet.crash()
+        fleet.disk = backup
+        controller = fleet.boot()
+        controller.journal_heads.hear = lambda report: None  # type: ignore[method-assign]
+        await fleet.until(lambda: controller.context.doubt, seconds=60)
+        assert "the copy of the baseline replicas in" in controller.context.doubt
+        await fleet.clock.sleep(90)
+        assert not runs(fleet)
+        await controller.command({**PERSON, "verb": "resume"})
+
+        await fleet.crash()
+        controller = fleet.boot()
+        await fleet.clock.sleep(60)
+        assert (controller.acting, controller.context.doubt) == (True, "")
         await fleet.stop()
 
     run_virtual(story())
@@ -181,7 +207,11 @@ def test_an_edited_copy_is_ignored_and_replaced() -> None:
         await lose_north(fleet)
         await fleet.until(lambda: copied(fleet, "west-1") == EVACUATED, seconds=5)
         west = fleet.clusters[ClusterName("west-1")]
-        west.baselines = west.baselines.replace('"replicas":6', '"replicas":1').replace('"head":', '"head":9')
+        west.copies[CopyKey.BASELINES] = (
+            west.copies[CopyKey.BASELINES]
+            .replace('"replicas":6', '"replicas":1')
+            .replace('"head":', '"head":9')
+        )
         await fleet.until(lambda: copied(fleet, "west-1") == EVACUATED, seconds=READ_EVERY_S + 5, step=1.0)
         assert recoveries(fleet) == 0
         assert sum("in west-1 is damaged" in line for line in fleet.log.lines) == 1
@@ -192,11 +222,11 @@ def test_an_edited_copy_is_ignored_and_replaced() -> None:
 
 def test_no_run_waits_for_a_copy_and_a_refusal_is_logged_once() -> None:
     class Silent(TwinCluster):
-        async def write_baselines(self, *arguments: Any, **options: Any) -> None:
+        async def write_copy(self, *arguments: Any, **options: Any) -> None:
             await self._world.clock.sleep(3600)
 
     class Forbidding(TwinCluster):
-        async def write_baselines(self, *arguments: Any, **options: Any) -> None:
+        async def write_copy(self, *arguments: Any, **options: Any) -> None:
             raise LocalFault("403 Forbidden", target=self.name)
 
     async def story() -> None:

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from failover.kube.baselines import BASELINES_KEY
 from failover.kube.fence import FENCE_NAMESPACE
+from failover.model.fence_copies import CopyKey
 
 SIGNALS = {"kill": signal.SIGKILL, "stop": signal.SIGSTOP}
 
@@ -165,8 +165,8 @@ def watch_cluster(cluster: Any, points: Points) -> None:
         method: str, path: str, body: Any, *, before_send: Callable[[], None] | None = None, **options: Any
     ) -> Any:
         # Without a permit it is a dry run, which asks whether the fence holds: whoever slept may ask.
-        # Events and the copy of the baselines belong to no run's changes.
-        copies = isinstance(body, dict) and BASELINES_KEY in body.get("data", {})
+        # Events and the copies in the fence ConfigMap belong to no run's changes.
+        copies = isinstance(body, dict) and any(key in body.get("data", {}) for key in CopyKey)
         if "/events" in path or copies or before_send is None:
             return await send(method, path, body, before_send=before_send, **options)
         kind = "scale" if "/scale" in path else "raise-fence" if f"/{FENCE_NAMESPACE}/" in path else "object"

@@ -15,8 +15,9 @@ from failover.execution.runs.baseline_copies import (
     wanted_copies,
 )
 from failover.lab.virtual import run_virtual
-from failover.model.baselines import BaselineCopy, ClusterBaseline, WorkloadBaselines, copy_in, text_of_copy
+from failover.model.baselines import BaselineCopy, ClusterBaseline, WorkloadBaselines, copy_in
 from failover.model.codec import digest
+from failover.model.fence_copies import text_of_copy
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import Run, RunState
 from failover.model.resting import FormerLimits

@@ -17,6 +17,7 @@ from failover.kube.rbac import manifest
 from failover.model.baselines import COPY_BYTES_MAX
 from failover.model.changes import CronJobChange, RaiseFence
 from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rejected
+from failover.model.fence_copies import CopyKey
 from failover.model.ids import Epoch
 from failover.model.inventory import WaitCause, WaitingReplicas, WorkloadState
 from failover.model.resources import places_on
@@ -201,22 +202,30 @@ async def test_the_copy_of_the_baselines_shares_the_configmap_and_leaves_the_fen
     place: Place,
 ) -> None:
     cluster, seen = place.least, await place.least.inventory([WEB])
-    top, first = (seen.fence_epoch or 0) + 10, await cluster.read_baselines()
+    top, first = (seen.fence_epoch or 0) + 10, await cluster.read_copy(CopyKey.BASELINES)
     await cluster.raise_fence(permit(top), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(top)))
     largest = "x" * (COPY_BYTES_MAX + 1024)
-    await cluster.write_baselines(permit(top + 5), seen.uid, before=first, after=largest)
+    await cluster.write_copy(permit(top + 5), seen.uid, CopyKey.BASELINES, before=first, after=largest)
     assert (await cluster.inventory([])).fence_epoch == top, "a later epoch's copy does not raise the fence"
 
     await cluster.raise_fence(permit(top + 1), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(top + 1)))
     with pytest.raises(FencedOff):
-        await cluster.write_baselines(permit(top), "", before=largest, after="of a former leader")
+        await cluster.write_copy(
+            permit(top), "", CopyKey.BASELINES, before=largest, after="of a former leader"
+        )
     with pytest.raises(Conflict):
-        await cluster.write_baselines(permit(top + 1), "", before="another text", after="unread")
+        await cluster.write_copy(
+            permit(top + 1), "", CopyKey.BASELINES, before="another text", after="unread"
+        )
     with pytest.raises(Conflict):
-        await cluster.write_baselines(permit(top + 1, good=False), "", before=largest, after="too late")
+        await cluster.write_copy(
+            permit(top + 1, good=False), "", CopyKey.BASELINES, before=largest, after="too late"
+        )
     with pytest.raises(Rejected):
-        await cluster.write_baselines(permit(top + 1), "another-uid", before=largest, after="elsewhere")
-    assert await cluster.read_baselines() == largest
+        await cluster.write_copy(
+            permit(top + 1), "another-uid", CopyKey.BASELINES, before=largest, after="elsewhere"
+        )
+    assert await cluster.read_copy(CopyKey.BASELINES) == largest
 
     await fence_read(place)
     state = await ready(cluster, 2)
@@ -407,8 +416,12 @@ async def test_applying_the_manifest_again_does_not_lower_the_fence(
     async for place in the_real_one(contract_plane, tmp_path):
         top = ((await place.least.inventory([])).fence_epoch or 0) + 3
         await place.least.raise_fence(permit(top), RaiseFence(cluster="c", cluster_uid="", epoch=Epoch(top)))
-        await place.least.write_baselines(
-            permit(top), "", before=await place.least.read_baselines(), after="copy"
+        await place.least.write_copy(
+            permit(top),
+            "",
+            CopyKey.BASELINES,
+            before=await place.least.read_copy(CopyKey.BASELINES),
+            after="copy",
         )
         (fence,) = (
             item for item in yaml.safe_load_all(manifest(policy(), fence=True)) if item["kind"] == "ConfigMap"
@@ -417,4 +430,4 @@ async def test_applying_the_manifest_again_does_not_lower_the_fence(
         status, _ = contract_plane.admin.request("PATCH", path, fence, content_type=MERGE)
         assert status == 200
         assert (await place.least.inventory([])).fence_epoch == top
-        assert await place.least.read_baselines() == "copy"
+        assert await place.least.read_copy(CopyKey.BASELINES) == "copy"

@@ -7,6 +7,7 @@ import pytest
 
 from failover.lab.virtual import run_virtual
 from failover.model.codec import from_plain
+from failover.model.fence_copies import CopyKey
 from failover.model.journal import JournalEntry
 from tests.promises.record_moves import carry_out, two_open_moves, world_of
 from tests.promises.record_preparation import two_moves_and_a_preparation
@@ -28,7 +29,7 @@ def test_both_moves_fail_back_in_any_order(release: str, order: tuple[str, str])
         await fleet.crash()
         for name, wanted in recorded["world"]["replicas"].items():
             fleet.clusters[name].set_replicas(WEB, wanted, "failover-e1")
-            fleet.clusters[name].baselines = ""  # the earlier release wrote no copy
+            fleet.clusters[name].copies[CopyKey.BASELINES] = ""  # the earlier release wrote no copy
         assert world_of(fleet) == recorded["world"]
         fleet.disk.documents = {key: tuple(value) for key, value in recorded["documents"].items()}
         fleet.disk.journal = [from_plain(JournalEntry, entry) for entry in recorded["journal"]]

@@ -13,7 +13,7 @@ from failover.model.ports import Sender
 from failover.model.time import doubling_s
 from failover.paging.messages import REPEAT_S, heartbeat_of, linking, message_of
 from failover.paging.outbox import Thread, after_attempt, after_breaking_off, passed_on, waiting
-from failover.paging.topics import NEWS, Topic, waning
+from failover.paging.topics import NEWS, WANING, Topic, waning
 from failover.supervision import start_task
 
 BACK_OFF_MAX_S = 30.0
@@ -67,7 +67,7 @@ class Courier:
         if not _is_over(self._sending) or now.mono < self._throttled_until:
             return
         self._skip_resolutions_of_news()
-        jobs = {(*thread.id, event): (thread, event) for thread, event in self._jobs()}
+        jobs = {(*thread.id, event): (thread, event) for thread, event in self._jobs(holding)}
         self._attempts = {key: one for key, one in self._attempts.items() if key in jobs or key == HEARTBEAT}
         attempts, fleet = self._attempts, linking(self._context.policy.fleet, self._context.dashboard_url)
         due = [key for key in jobs if attempts.get(key, Attempts()).due <= now.mono]
@@ -91,13 +91,21 @@ class Courier:
             if event is Event.RESOLVED and thread.topic.code in NEWS:
                 self._kept.outbox = after_attempt(self._kept.outbox, thread, name, event)
 
-    def _jobs(self) -> Iterator[tuple[Thread, Event]]:
+    def _jobs(self, holding: Mapping[str, Topic]) -> Iterator[tuple[Thread, Event]]:
         outbox = self._kept.outbox
         yield from (job for job in waiting(outbox, self.notifier.name) if self._kept.may_send(job[0]))
         if self.notifier.type is NotifierType.ALERTMANAGER:
             yield from (
                 (one, Event.FIRING) for one in outbox.threads if one.ended is None and self._has_fired(one)
             )
+        elif self.notifier.type not in KEEP_NOTHING_OPEN:
+            yield from ((one, Event.FIRING) for one in outbox.threads if self._needs_repeat(one, holding))
+
+    def _needs_repeat(self, thread: Thread, holding: Mapping[str, Topic]) -> bool:
+        """An adopted page is repeated once while its matter holds. That wakes somebody only if the copy was outdated."""
+        delivery, topic = thread.at(self.notifier.name), holding.get(thread.topic.key)
+        holds = topic is not None and topic.begins_after_s is not None and WANING not in topic.details
+        return holds and thread.ended is None and delivery is not None and delivery.adopted
 
     def _has_fired(self, thread: Thread) -> bool:
         delivery = thread.at(self.notifier.name)

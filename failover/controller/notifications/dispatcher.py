@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import Sequence
 
 from failover.controller.notifications.courier import Courier
+from failover.controller.notifications.page_keeper import PageKeeper
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.model.codec import to_plain
@@ -45,6 +46,7 @@ class Dispatcher:
     def __init__(self, context: Context, sender: Sender | None, every_s: float) -> None:
         self._context, self._sender, self._every_s = context, sender, every_s
         self._kept = StoredOutbox(context)
+        self._copies = PageKeeper(context, self._kept)
         self._couriers: dict[str, Courier] = {}
         self._holding: dict[str, Topic] = {}
         self._holds_since: dict[str, float] = {}
@@ -82,6 +84,8 @@ class Dispatcher:
             for courier in self._follow_policy():
                 courier.turn(self._holding, beats=alive)
         self._kept.keep(follow=role is not None)
+        if role is not None or not self._kept.is_saved:
+            self._copies.keep_up()
 
     def _follow_policy(self) -> list[Courier]:
         assert self._sender is not None
@@ -165,4 +169,5 @@ class Dispatcher:
         tasks = [task for courier in self._couriers.values() for task in courier.cancel()]
         tasks += [self._task] if self._task is not None and self._task.cancel() else []
         await asyncio.gather(*tasks, return_exceptions=True)
+        await self._copies.stop()
         await self._kept.stop()

@@ -58,6 +58,15 @@ class StoredOutbox:
         return self._failed or slow
 
     @property
+    def is_read(self) -> bool:
+        """Whether the stored outbox was read since `read_anew`."""
+        return self._read
+
+    @property
+    def is_saved(self) -> bool:
+        return self.outbox == self._stored
+
+    @property
     def is_known(self) -> bool:
         """Whether the outbox in memory is as current as it can be."""
         return self._read or self.is_away
@@ -71,7 +80,7 @@ class StoredOutbox:
         age_s = self._context.now().mono - self._began
         if (self._task is not None and not self._task.done()) or (self._failed and age_s < PATIENCE_S):
             return
-        if self.outbox != self._stored or (follow and (not self._read or age_s >= READ_EVERY_S)):
+        if not self.is_saved or (follow and (not self._read or age_s >= READ_EVERY_S)):
             self._began = self._context.now().mono
             self._task = start_task(self._synchronise, self._context.report_defect)
 

@@ -38,6 +38,9 @@ from failover.model.step_names import name_in, step_name
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.zones import Zone
 
+PAGE_COPY_S = 10.0
+"""How long a permit for the copy of the open pages is valid."""
+
 HALTING = frozenset(
     {
         "lease", "epoch", "journal", "doubt", "halted", "paused", "frozen", "warm-up", "stale-evidence", "still-serving",
@@ -100,6 +103,17 @@ def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refus
         target=cluster,
         rules=("lease", "epoch", "journal", "doubt"),
         expires_mono=situation.acting_until,
+    )
+
+
+def grant_page_copy(cluster: str, *, epoch: Epoch | None, now_mono: float) -> Permit:
+    """The permit to write a cluster's copy of the open pages. Like a page, it needs neither the lease nor the journal."""
+    return Permit(
+        intent=IntentId("pages"),
+        epoch=epoch or Epoch(0),
+        target=cluster,
+        rules=(),
+        expires_mono=now_mono + PAGE_COPY_S,
     )
 
 

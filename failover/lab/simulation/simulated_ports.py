@@ -13,6 +13,7 @@ from failover.lab.twins.zone import TwinNameServer, TwinZone
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import LocalFault, OutcomeUnknown, StoreUnavailable, TargetError, Unavailable
+from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, Epoch
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Entry, JournalEntry
@@ -148,8 +149,8 @@ class SimClusterPort(TwinCluster):
         await self._process.wait_while_frozen()
         await super().raise_fence(permit, change)
 
-    async def read_baselines(self) -> str:
-        text = await super().read_baselines()
+    async def read_copy(self, key: CopyKey) -> str:
+        text = await super().read_copy(key)
         await self._process.wait_while_frozen()
         return text
 

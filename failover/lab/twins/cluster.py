@@ -31,6 +31,7 @@ from failover.model.errors import (
     Throttled,
     Unavailable,
 )
+from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import (
     ClusterInventory,
@@ -77,7 +78,7 @@ class ClusterWorld:
         self.faults = ClusterFaults()
         self.fence: int | None = None
         self.fence_installed = True
-        self.baselines = ""
+        self.copies = dict.fromkeys(CopyKey, "")
         self.writes: list[tuple[str, str, int]] = []
         self.objects = TwinObjects(self)
 
@@ -431,20 +432,20 @@ class TwinCluster:
         self._check_fence(int(change.epoch))
         self._world.fence = max(self._world.fence or 0, int(change.epoch))
 
-    async def read_baselines(self) -> str:
+    async def read_copy(self, key: CopyKey) -> str:
         if self._world.faults.throttle:  # it stays for the inventories and changes that it is meant for
             raise Throttled("too many requests", target=self.name, retry_after_s=1.0)
         await self._reach()
-        return self._world.baselines
+        return self._world.copies[key]
 
-    async def write_baselines(self, permit: Permit, cluster_uid: str, *, before: str, after: str) -> None:
-        await self.read_baselines()
-        self._about_to_send(permit, cluster_uid)
-        if (self._world.fence or 0) > permit.epoch:
+    async def write_copy(self, permit: Permit, uid: str, key: CopyKey, *, before: str, after: str) -> None:
+        await self.read_copy(key)
+        self._about_to_send(permit, uid)
+        if key.fenced and (self._world.fence or 0) > permit.epoch:
             raise FencedOff(f"the fence carries epoch {self._world.fence}", target=self.name)
-        if self._world.baselines != before:
+        if self._world.copies[key] != before:
             raise Conflict("the ConfigMap has been modified", target=self.name)
-        self._world.baselines = after
+        self._world.copies[key] = after
 
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         del permit, change, message

@@ -1,20 +1,23 @@
 """The oracle of I45: each page arrives, is resolved when its matter has ended, and is not resolved before it has arrived."""
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import PAGER
 from failover.lab.simulation.world import SimulatedWorld
+from failover.model.fence_copies import CopyKey
+from failover.model.ids import ClusterName
 from failover.model.notifier import Event
 from failover.model.verdict import VerdictKind
+from failover.paging.open_pages import keepers_of_pages, page_copy_in
 from failover.status.condition import Severity
 
 from .base import Oracle, Runs
 
-FORGETTING = ("database-restored", "disk-")
-"""Faults after which the store may lack a thread that was sent. A crash then loses its resolution (docs/limits.md)."""
+COPY_S = 10.0
+"""A controller that reaches a keeper of the copy for so long has written an open page there, also after a failed attempt."""
 PATIENCE_S = 400.0
 """A message that was refused is offered again after five minutes."""
 
@@ -39,7 +42,9 @@ class PagesArrive(Oracle):
         self.unstored_at: dict[str, float] = {}
         """By controller: when it was last seen without a store that takes writes."""
         self.forgotten: set[tuple[str, str]] = set()
-        """(notifier, key) of the pages that only a dead controller knew of. Nobody can deliver or resolve them (docs/limits.md)."""
+        """(notifier, key) of the pages that a dead controller could neither store nor copy in time (docs/limits.md)."""
+        self.copyable_s: dict[tuple[str, str], float] = {}
+        """By open page: for how long the controllers could have copied it."""
 
     def see(self, event: trace.Event) -> None:
         if not self.world.policy.notifiers:
@@ -51,7 +56,10 @@ class PagesArrive(Oracle):
         if isinstance(event, trace.ControllerEvent):
             unstored = event.at - self.unstored_at.get(event.holder, float("-inf")) <= self.SEEN_S
             if event.what == "restored" or (event.what == "killed" and unstored):
-                self.forgotten |= self._unfinished() - self._stored()
+                had_time = {page for page, seconds in self.copyable_s.items() if seconds >= COPY_S}
+                self.forgotten |= (
+                    self._unfinished() - self._stored() - had_time - self._copied(self.world.clusters)
+                )
         if event.at - self.looked_at < 1.0:
             return
         self.looked_at = event.at
@@ -63,6 +71,28 @@ class PagesArrive(Oracle):
         }
         self.due |= {one["topic"]["key"] for one in self._threads()}
         self.forgotten -= self._stored()
+        step_s = 1.0 if self._reached_keepers() else 0.0
+        opened = ((notifier, _short(key)) for notifier, key in self.world.receivers.open)
+        self.copyable_s = {page: self.copyable_s.get(page, 0.0) + step_s for page in opened}
+
+    def _reached_keepers(self) -> set[ClusterName]:
+        """The keepers of the copy that every living controller reads."""
+        world = self.world
+        living = [one for one in world.processes if one.alive]
+        return {
+            name
+            for name in keepers_of_pages(world.policy.fleet)
+            if living and world.control_is_up(name)
+            if all(
+                one.responsive and one.controller and one.controller.context.observed.reads(name)
+                for one in living
+            )
+        }
+
+    def _copied(self, clusters: Iterable[ClusterName]) -> set[tuple[str, str]]:
+        copies = (page_copy_in(self.world.clusters[name].copies[CopyKey.PAGES]) for name in clusters)
+        pages = (page for copy in copies if copy is not None for page in copy.pages)
+        return {(notifier, page.key) for page in pages for notifier in (*page.sent_to, *page.unsure_at)}
 
     def _threads(self) -> list[dict[str, Any]]:
         stored = json.loads(self.world.disk.documents.get("outbox", (0, "{}"))[1])

@@ -16,7 +16,7 @@ from failover.paging.topics import WANING
 from failover.status.table import NOTICES
 
 from .base import FAILURES, Oracle, Runs, correlated_limit
-from .pages import FORGETTING, PagesArrive, confirmed_losses
+from .pages import PagesArrive, confirmed_losses
 
 NEVER = float("-inf")
 NEED_NOBODY = frozenset({*NOTICES, "loss-unseen", "vantage-silent", "standby", "store-member", "unknown"})
@@ -190,7 +190,7 @@ class OnePageALoss(Oracle):
 
     def settled(self, typed: Sequence[str]) -> None:
         world, pages = self.world, set[tuple[str, str, datetime]]()
-        if not world.policy.notifiers or any(name.startswith(FORGETTING) for name in self.faults):
+        if not world.policy.notifiers:
             return
         for message in (one.message for one in world.receivers.received if _is_page(one.message)):
             pages.add((message.code, message.subject, message.began))

@@ -1,0 +1,76 @@
+"""Keeps a copy of the open pages in a few clusters, and gives the leader's outbox those that it lacks."""
+
+from collections.abc import Iterable
+
+from failover.controller.copy_keeper import Content, CopyKeeper
+from failover.controller.notifications.stored_outbox import StoredOutbox
+from failover.controller.state.context import Context
+from failover.execution.guards.permits import grant_page_copy
+from failover.model.fence_copies import CopyKey, text_of_copy
+from failover.model.ids import ClusterName, Epoch
+from failover.model.permit import Permit
+from failover.model.text import some
+from failover.paging.open_pages import (
+    PAGES_BYTES_MAX,
+    OpenPage,
+    PageCopy,
+    adopt,
+    fitting,
+    keepers_of_pages,
+    open_pages,
+    page_copy_in,
+)
+
+READ_EVERY_S = 60.0
+"""The leader finds a page that a standby has sent without a store within this time."""
+Pages = Content[OpenPage]
+
+
+class PageKeeper(CopyKeeper[OpenPage]):
+    """Every controller that pages adds to the copy. Only a leader that has read the stored outbox adopts and removes pages."""
+
+    key, about, item = CopyKey.PAGES, "the open pages", "page"
+    bytes_max, read_every_s = PAGES_BYTES_MAX, READ_EVERY_S
+
+    def __init__(self, context: Context, kept: StoredOutbox) -> None:
+        super().__init__(context)
+        self._kept = kept
+        self._computed: tuple[object, Pages] = (None, ((), 0))
+
+    def _term(self) -> Epoch | None:
+        """The epoch in which this controller adopts pages; None while it may not."""
+        leadership = self._context.leadership
+        return leadership.epoch if leadership.acting(self._context.now()) and self._kept.is_read else None
+
+    def _clusters(self) -> Iterable[ClusterName]:
+        policy = self._context.policy
+        return keepers_of_pages(policy.fleet) if policy.notifiers else ()
+
+    async def _take(self, name: ClusterName, text: str) -> Pages | None:
+        context, before = self._context, self._kept.outbox
+        if (copy := page_copy_in(text)) is None:
+            return None
+        if copy.fleet != context.policy.fleet.name:
+            return ((), 0)
+        if self._term() is not None:
+            self._kept.outbox = adopt(before, copy.pages, {one.name for one in context.policy.notifiers})
+            known = {one.id for one in before.threads}
+            if keys := [one.topic.key for one in self._kept.outbox.threads if one.id not in known]:
+                sentence = (
+                    f"the store lacks open pages, which are recovered from the copy in {name}: {some(keys)}"
+                )
+                context.emit_event("pages.recovered", sentence, cluster=name)
+        return (copy.pages, copy.left_out)
+
+    def _wanted(self, name: ClusterName, held: Pages | None) -> Pages:
+        others = held[0] if held is not None and self._term() is None else ()
+        if self._computed[0] != (inputs := (others, self._kept.outbox.threads)):
+            self._computed = (inputs, fitting((*others, *open_pages(self._kept.outbox))))
+        return self._computed[1]
+
+    def _grant(self, name: ClusterName) -> Permit:
+        return grant_page_copy(name, epoch=self._context.leadership.epoch, now_mono=self._context.now().mono)
+
+    def _text(self, content: Pages) -> str:
+        fleet = self._context.policy.fleet.name
+        return text_of_copy(PageCopy(fleet=fleet, pages=content[0], left_out=content[1]))

@@ -1,0 +1,34 @@
+"""Reads and writes a copy: one key of the fence ConfigMap, beside the epoch, which it never changes."""
+
+from typing import Any
+
+from failover.kube.direct import DirectRequests
+from failover.kube.fence import FENCE_NAME, FENCE_PATH, epoch_of
+from failover.model.errors import Conflict, FencedOff
+from failover.model.fence_copies import CopyKey
+from failover.model.permit import Permit
+
+
+async def read_copy(requests: DirectRequests, key: CopyKey) -> str:
+    """See `Cluster.read_copy`."""
+    return _text_in(await requests.get(FENCE_PATH), key)
+
+
+async def write_copy(
+    requests: DirectRequests, permit: Permit, cluster_uid: str, key: CopyKey, before: str, after: str
+) -> None:
+    """See `Cluster.write_copy`. No admission policy judges this write, so its `resourceVersion` holds the epoch that was compared."""
+    fence, name = await requests.get(FENCE_PATH), permit.target
+    if key.fenced and (epoch := epoch_of(fence) or 0) > permit.epoch:
+        raise FencedOff(f"{name}: the fence has epoch {epoch}, ours is {permit.epoch}", target=name)
+    metadata = fence.get("metadata")
+    version = metadata.get("resourceVersion") if isinstance(metadata, dict) else None
+    if not version or _text_in(fence, key) != before:
+        raise Conflict(f"{name}: the ConfigMap {FENCE_NAME} has changed since it was read", target=name)
+    body = {"metadata": {"resourceVersion": version}, "data": {key.value: after}}
+    await requests.patch(permit, cluster_uid, FENCE_PATH, body)
+
+
+def _text_in(fence: dict[str, Any], key: CopyKey) -> str:
+    data = fence.get("data")
+    return str(data.get(key.value, "")) if isinstance(data, dict) else ""

@@ -1,0 +1,165 @@
+"""The copy of the open pages in the fence ConfigMaps: what it holds, and what an outbox adopts from it (I45).
+
+With it, a controller resolves pages that its store never got, or lost with a restored backup.
+"""
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from datetime import datetime
+from itertools import zip_longest
+
+from failover.model.codec import canonical_json, later, to_plain
+from failover.model.fence_copies import decoded_copy
+from failover.model.ids import ClusterName
+from failover.model.policy import Fleet
+from failover.model.text import one_line
+from failover.paging.outbox import Delivery, Outbox, Thread, fingerprint, with_finished
+from failover.paging.topics import CALM_MAX_S, INCIDENT, Topic
+from failover.status.condition import Severity
+
+PAGES_BYTES_MAX = 32 * 1024
+"""About 90 pages. Every inventory reads this ConfigMap for its epoch."""
+KEEPERS_MAX = 5
+TITLE_MAX = 140
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OpenPage:
+    """One thread, without its details and commands. The other fields are those of `Thread` and `Topic`.
+
+    `sent_to`: the notifiers whose receivers have taken it and await its resolution. `unsure_at`: those that may have taken it.
+    """
+
+    key: str
+    code: str
+    subject: str
+    severity: str
+    title: str
+    runbook: str
+    began: datetime
+    ends_after_s: float
+    sent_to: tuple[str, ...]
+    unsure_at: tuple[str, ...] = later(())
+    since: datetime | None = later(None)
+    ended: datetime | None = later(None)
+    regions: tuple[str, ...] = later(())
+    after_failback: str = later("")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PageCopy:
+    """`left_out`: how many pages did not fit."""
+
+    fleet: str
+    pages: tuple[OpenPage, ...]
+    left_out: int = later(0)
+
+
+def keepers_of_pages(fleet: Fleet) -> list[ClusterName]:
+    """The clusters that keep the copy: the first of each region, then the second of each, and so on."""
+    by_region: dict[str, list[ClusterName]] = {}
+    for name, region in sorted(fleet.region_of.items()):
+        by_region.setdefault(region, []).append(name)
+    return [name for row in zip_longest(*by_region.values()) for name in row if name][:KEEPERS_MAX]
+
+
+def page_copy_in(text: str) -> PageCopy | None:
+    """None for a text that is empty, damaged or edited."""
+    copy = decoded_copy(PageCopy, text)
+    usable = copy is not None and all(
+        one.severity in tuple(Severity) and (one.code != INCIDENT or one.regions) for one in copy.pages
+    )
+    return copy if usable else None
+
+
+def open_pages(outbox: Outbox) -> list[OpenPage]:
+    """The threads that are open at a receiver, or may be. A page is listed while it is sent, since its controller may die right then."""
+    pages = (
+        OpenPage(
+            key=one.topic.key,
+            code=one.topic.code,
+            subject=one.topic.subject,
+            severity=one.topic.severity,
+            title=one_line(one.topic.title, TITLE_MAX),
+            runbook=one.topic.runbook,
+            began=one.began,
+            ends_after_s=one.topic.ends_after_s,
+            sent_to=tuple(sent.notifier for sent in one.deliveries if sent.fired and not sent.resolved),
+            unsure_at=tuple(
+                sent.notifier
+                for sent in one.deliveries
+                if not sent.fired and (sent.unsure or not sent.refused)
+            ),
+            since=datetime.fromisoformat(one.topic.since) if one.topic.since else None,
+            ended=one.ended,
+            regions=one.topic.regions,
+            after_failback=one.topic.after_failback,
+        )
+        for one in outbox.threads
+    )
+    return [one for one in pages if one.sent_to or one.unsure_at]
+
+
+def fitting(pages: Iterable[OpenPage], bytes_max: int = PAGES_BYTES_MAX) -> tuple[tuple[OpenPage, ...], int]:
+    """The pages for a copy, and the number of those that do not fit. Pages come before warnings, and older ones first.
+
+    Of two entries for one thread, the later one counts.
+    """
+    unique = {(one.key, one.began): one for one in pages}.values()
+    kept, used = [], 0
+    for page in sorted(unique, key=lambda one: (one.severity != Severity.PAGE, one.began, one.key)):
+        if used + (size := len(canonical_json(page).encode()) + 1) <= bytes_max:
+            used += size
+            kept.append(page)
+    return tuple(kept), len(unique) - len(kept)
+
+
+def adopt(outbox: Outbox, pages: Iterable[OpenPage], notifiers: Collection[str]) -> Outbox:
+    """The outbox with the pages that it has never known. They end like any other thread, once their topic is gone.
+
+    A page joins a thread that has its key, because one resolution ends both at the receiver.
+    """
+    for page in sorted(pages, key=lambda one: one.began, reverse=True):
+        found = _thread_of(page, notifiers)
+        if not found.deliveries or fingerprint(found) in outbox.finished:
+            continue
+        same_key = [one for one in outbox.threads if one.topic.key == page.key]
+        own = next((one for one in same_key if one.id == found.id), same_key[-1] if same_key else found)
+        outbox = outbox.with_thread(_joined(own, found))
+        if own.id != found.id:
+            outbox = with_finished(outbox, [found])
+    return outbox
+
+
+def _joined(own: Thread, found: Thread) -> Thread:
+    """Our thread, which also owes a resolution wherever the other one is open."""
+    for theirs in found.deliveries:
+        ours = own.at(theirs.notifier)
+        if ours is None:
+            own = own.with_delivery(theirs)
+        elif own.id != found.id:
+            own = own.with_delivery(replace(ours, resolved=False, unsure=ours.unsure or not ours.fired))
+    return own
+
+
+def _thread_of(page: OpenPage, notifiers: Collection[str]) -> Thread:
+    topic = Topic(
+        key=page.key,
+        code=page.code,
+        subject=page.subject,
+        severity=page.severity,
+        title=one_line(page.title, TITLE_MAX),
+        since=to_plain(page.since),
+        commands=("failover status",),
+        regions=page.regions,
+        runbook=page.runbook,
+        ends_after_s=min(page.ends_after_s, CALM_MAX_S),
+        after_failback=page.after_failback,
+    )
+    deliveries = (
+        Delivery(notifier=name, fired=True, adopted=True)
+        if name in page.sent_to
+        else Delivery(notifier=name, unsure=True)
+        for name in sorted({*page.sent_to, *page.unsure_at}.intersection(notifiers))
+    )
+    return Thread(topic=topic, began=page.began, ended=page.ended, deliveries=tuple(deliveries))

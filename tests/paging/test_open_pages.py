@@ -1,0 +1,165 @@
+"""A page that the store lacks is resolved all the same, because a few clusters keep a copy of the open pages."""
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pytest
+
+from failover.lab.twins.cluster import TwinCluster
+from failover.lab.twins.store import StoreDisk
+from failover.lab.virtual import run_virtual
+from failover.model.fence_copies import CopyKey, text_of_copy
+from failover.model.ids import ClusterName
+from failover.model.notifier import Event
+from failover.paging.open_pages import PAGES_BYTES_MAX, PageCopy, adopt, fitting, open_pages, page_copy_in
+from failover.paging.outbox import Delivery, Outbox, Thread, waiting
+from failover.paging.topics import Topic
+from tests.controller.test_baseline_copies import restore
+from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
+from tests.support.twin_fleet import TwinFleet
+
+NOON = datetime(2026, 1, 1, 12, tzinfo=UTC)
+TOPIC = Topic(
+    key="refused", code="refused", severity="page", title="A run was refused", details=("A detail.",)
+)
+SENT = Thread(topic=TOPIC, began=NOON, deliveries=(Delivery(notifier="pager", fired=True),))
+(PAGE,) = open_pages(Outbox(threads=(SENT,)))
+LATER = NOON + timedelta(minutes=1)
+
+
+def copied(fleet: TwinFleet, cluster: str = "west-1") -> set[str]:
+    copy = page_copy_in(fleet.clusters[ClusterName(cluster)].copies[CopyKey.PAGES])
+    return {one.key for one in copy.pages} if copy else set()
+
+
+def messages(fleet: TwinFleet, notifier: str) -> list[Event]:
+    received = (one for one in fleet.receivers.received if one.notifier == notifier)
+    return [one.message.event for one in received if one.message.key.endswith(INCIDENT)]
+
+
+@pytest.mark.parametrize("still_lost", [True, False])
+def test_a_page_that_was_sent_after_the_backup_is_resolved_and_wakes_nobody_again(still_lost: bool) -> None:
+    async def story() -> None:
+        fleet = await a_told_fleet(PAGER, replace(CHAT, severities=("page",)))
+        backup = fleet.disk.copy()
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: INCIDENT in copied(fleet), seconds=60)
+        await fleet.clock.sleep(20)
+        if not still_lost:
+            fleet.revive_cluster("north-1")
+        await restore(fleet, backup)
+        if still_lost:
+            await fleet.clock.sleep(200)
+            assert Event.RESOLVED not in messages(fleet, "pager")
+            fleet.revive_cluster("north-1")
+        await fleet.until(lambda: Event.RESOLVED in messages(fleet, "pager"), seconds=600, step=1.0)
+        await fleet.until(lambda: INCIDENT not in copied(fleet), seconds=5)
+        assert fleet.receivers.pages("pager").count(INCIDENT) == 1
+        assert messages(fleet, "chat") == [Event.FIRING, Event.RESOLVED]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_the_pages_of_a_controller_without_store_and_lease_are_resolved_after_its_death() -> None:
+    async def story() -> None:
+        fleet = await a_told_fleet()
+        assert fleet.controller is not None
+        store: Any = fleet.controller.ports.store
+        store._disk = StoreDisk(trouble="the store does not answer")
+        await fleet.until(lambda: "no-controller" in copied(fleet), seconds=60)
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: copied(fleet) >= {"no-controller", INCIDENT}, seconds=30)
+        await fleet.clock.sleep(3)
+        await fleet.crash()
+        fleet.revive_cluster("north-1")
+        fleet.boot()
+        await fleet.until(lambda: not fleet.receivers.open and not copied(fleet), seconds=500, step=1.0)
+        assert messages(fleet, "pager") == [Event.FIRING, Event.RESOLVED]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("store_knows", [True, False])
+def test_an_outdated_copy_neither_repeats_a_resolution_nor_hides_the_next_page(store_knows: bool) -> None:
+    async def story() -> None:
+        fleet = await a_told_fleet()
+        west = fleet.clusters[ClusterName("west-1")]
+        backup = fleet.disk.copy()
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: INCIDENT in copied(fleet), seconds=60)
+        await fleet.clock.sleep(3)
+        outdated = west.copies[CopyKey.PAGES]
+        fleet.revive_cluster("north-1")
+        await fleet.until(lambda: INCIDENT not in copied(fleet), seconds=600, step=1.0)
+        west.copies[CopyKey.PAGES] = outdated
+        if store_knows:
+            await fleet.crash()
+            fleet.boot()
+            await fleet.until(lambda: INCIDENT not in copied(fleet), seconds=30)
+            await fleet.clock.sleep(200)
+            assert messages(fleet, "pager") == [Event.FIRING, Event.RESOLVED]
+        else:
+            fleet.kill_cluster("north-1")
+            await restore(fleet, backup)
+            await fleet.until(lambda: fleet.receivers.pages("pager").count(INCIDENT) == 2, seconds=90)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_no_page_waits_for_the_copy(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def hang(cluster: TwinCluster, key: CopyKey) -> None:
+        await cluster._world.clock.sleep(3600)
+
+    async def story() -> None:
+        fleet = await a_told_fleet()
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: INCIDENT in fleet.receivers.pages("pager"), seconds=30)
+        await fleet.stop()
+
+    monkeypatch.setattr(TwinCluster, "read_copy", hang)
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("own", "owed"),
+    [
+        (SENT, []),
+        (replace(SENT, began=LATER), []),
+        (replace(SENT, began=LATER, deliveries=(Delivery(notifier="pager"),)), [Event.FIRING]),
+        (replace(SENT, began=LATER, ended=LATER, deliveries=()), [Event.RESOLVED]),
+        (replace(SENT, ended=LATER, deliveries=(Delivery(notifier="pager", fired=True, resolved=True),)), []),
+    ],
+)
+def test_a_page_joins_the_thread_that_has_its_key(own: Thread, owed: list[Event]) -> None:
+    outbox = adopt(Outbox(threads=(own,)), [PAGE], {"pager"})
+    assert [one.id for one in outbox.threads] == [own.id]
+    assert [event for _, event in waiting(outbox, "pager")] == owed
+    assert adopt(outbox, [PAGE], {"pager"}) == outbox
+
+
+def test_a_page_that_was_on_its_way_is_sent_before_it_is_resolved() -> None:
+    sending = replace(SENT, ended=LATER, deliveries=(Delivery(notifier="pager"),))
+    outbox = adopt(Outbox(), open_pages(Outbox(threads=(sending,))), {"pager"})
+    assert [event for _, event in waiting(outbox, "pager")] == [Event.FIRING]
+
+
+def test_a_page_of_a_notifier_that_was_removed_is_not_adopted() -> None:
+    assert adopt(Outbox(), [PAGE], {"chat"}) == Outbox()
+
+
+def test_a_copy_is_bounded_prefers_pages_and_holds_no_details() -> None:
+    warnings = [replace(PAGE, key=f"warning/{number}", severity="warn") for number in range(1000)]
+    pages, left_out = fitting([*warnings, replace(PAGE, began=LATER)])
+    text = text_of_copy(copy := PageCopy(fleet="production", pages=pages, left_out=left_out))
+    assert (pages[0].key, len(pages) + left_out, page_copy_in(text)) == ("refused", 1001, copy)
+    assert len(text) < PAGES_BYTES_MAX + 200
+    assert "A detail" not in text
+
+
+@pytest.mark.parametrize("change", [{"severity": "loud"}, {"code": "incident"}, {"began": "noon"}])
+def test_a_copy_with_an_unusable_page_counts_as_damaged(change: dict[str, Any]) -> None:
+    assert page_copy_in(text_of_copy(PageCopy(fleet="production", pages=(replace(PAGE, **change),)))) is None
