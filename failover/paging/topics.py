@@ -61,6 +61,8 @@ OF_RESTARTS = frozenset(
 )
 """Each restart of a controller causes these. Unless they page, they are sent only after `RESTART_S`."""
 RESTART_S = 300.0
+WARM_UP_S = 30.0
+"""A new leader finds the loss of an open incident again within this time. Until then it pages no second time."""
 NEVER_SENT = frozenset({"moving", "leader.lost", "drill", "drill-failed"})
 """The incident tells of the first. The second is over once its controller acts again, and `no-controller` if none does.
 
@@ -377,6 +379,8 @@ def _outside_incidents(
             delay_s = NEED_AFTER_S if incidents or failing else 0.0
         elif inside or (one.code in CONSEQUENCES and incidents):
             delay_s = None
+        elif one.key == ("not-judged", "") and one.severity is Severity.PAGE and incidents:
+            delay_s = WARM_UP_S
         elif one.code in OF_RESTARTS and one.severity is not Severity.PAGE:
             delay_s = RESTART_S
         elif (
