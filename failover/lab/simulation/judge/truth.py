@@ -92,8 +92,7 @@ def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str,
 def _clusters_that_write(world: TrueState, application: str) -> set[ClusterName]:
     """The clusters from which the application's writes reach a writer.
 
-    They follow the writer's DNS name. Without one, an application `beside` the database uses the member of its own region, and
-    any other finds the writer by itself.
+    They follow the writer's DNS name, if it has one. An application `beside` the database works only in the writer's region.
     """
     database = world.database
     entry = next(one for one in world.full_policy.applications if one.name == application)
@@ -103,8 +102,8 @@ def _clusters_that_write(world: TrueState, application: str) -> set[ClusterName]
     if policy.dns is not None:
         published = world.zones[ZONE].current.record_sets
         records = (policy.dns.leading_to(policy.member(name)) for name in writers)
-        named = any(one.key in published and published[one.key].values == one.values for one in records)
-        return set(world.clusters) if named else set()
+        if not any(one.key in published and published[one.key].values == one.values for one in records):
+            return set()
     regions = {world.region_of(name) for name in writers} if entry.beside or not writers else world.regions
     return {name for name in world.clusters if world.region_of(name) in regions}
 
