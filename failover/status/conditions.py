@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
-from failover.status import of_applications, of_automation, of_controllers, of_fleet, of_members, of_outages
 from failover.model.verdict import Vote
+from failover.status import of_applications, of_automation, of_controllers, of_fleet, of_members, of_outages
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.of_clients import of_failing_clients

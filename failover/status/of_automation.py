@@ -127,19 +127,22 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
             yield _waiting(run)
         elif run["state"] == "running":
             yield _running(run, carried_on=is_current(status))
-        elif _is_incomplete(run) and now - seconds_of(run["closed_at"]) < PARTIAL_S:
-            if not any(_supersedes(one, run) for one in status["runs"][number + 1 :]):
-                yield Condition.of(
-                    "run-partial",
-                    run["id"],
-                    # Clients that a failback did not bring home stay where they are served.
-                    severity=WARN if run["run_kind"] == "failback" or _is_mended(status, run) else DEFAULT,
-                    sentence=f"The {_title(run)} ended incomplete: {run.get('missing') or run['sentence']} (`failover report {run['id']}`)",
-                    since=run["closed_at"],
-                    commands=(command,) if (command := run.get("next_command")) else (),
-                    rank=Rank.DIFFERENCE if _is_unread(run, now) else DEFAULT,
-                    run=_title(run),
-                )
+        elif (
+            _is_incomplete(run)
+            and now - seconds_of(run["closed_at"]) < PARTIAL_S
+            and not any(_supersedes(one, run) for one in status["runs"][number + 1 :])
+        ):
+            yield Condition.of(
+                "run-partial",
+                run["id"],
+                # Clients that a failback did not bring home stay where they are served.
+                severity=WARN if run["run_kind"] == "failback" or _is_mended(status, run) else DEFAULT,
+                sentence=f"The {_title(run)} ended incomplete: {run.get('missing') or run['sentence']} (`failover report {run['id']}`)",
+                since=run["closed_at"],
+                commands=(command,) if (command := run.get("next_command")) else (),
+                rank=Rank.DIFFERENCE if _is_unread(run, now) else DEFAULT,
+                run=_title(run),
+            )
 
 
 def _supersedes(later: Run, run: Run) -> bool:

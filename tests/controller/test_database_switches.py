@@ -1,5 +1,6 @@
 """Planned moves of a database's writer, against the shipped controller in virtual time. The twin's clients are the witness."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -170,6 +171,21 @@ def test_members_of_different_databases_are_named_and_never_promoted() -> None:
             await fleet.type(
                 "failover database promote orders --to south-1 --accept-loss --override copy-behind"
             )
+
+    play(story, database_policy())
+
+
+@pytest.mark.parametrize("member", [NORTH, SOUTH])
+def test_a_move_that_hangs_without_a_writer_pages_long_before_it_gives_up(member: str) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.faults(member).hangs = True
+        moving = asyncio.ensure_future(fleet.carry_out("drain", "north"))
+        await fleet.until(lambda: fleet.orders.changes, seconds=120)
+        fleet.faults(NORTH).crashed = member == NORTH
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=75)
+        assert not moving.done()
+        assert "Its move still waits" in fleet.conditions()["no-writer"].sentence
+        await moving
 
     play(story, database_policy())
 

@@ -16,6 +16,8 @@ from failover.planner.databases.writer_steps import name_change
 
 PATIENCE_S = 30.0
 """A restart of an instance is over sooner."""
+MOVE_S = 50.0
+"""A demotion and a promotion together are over sooner."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,7 +41,19 @@ def findings_of(
         rows += [*_no_writer(found, why), *_diverged(found)]
     elif not moving:
         rows += [*_diverged(found), *_copies(found), *_obstacles(found), *_name(found, snapshot)]
+    else:
+        rows += _slow_move(found)
     return rows
+
+
+def _slow_move(found: Situation) -> Iterator[Finding]:
+    """A planned move that has left the database without a writer for long. After a loss, the loss itself pages."""
+    silent_s = found.state.silent_s(found.now)
+    if found.manual or silent_s < MOVE_S or any(map(found.is_lost, found.database.clusters)):
+        return
+    summary = f"no member of database {found.name} answers as its writer"
+    sentence = f"{capitalised(summary)} for over {MOVE_S:.0f} s. Its move still waits: look at the member that the run names."
+    yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
 def _two_writers(found: Situation, *, fencing: bool) -> Iterator[Finding]:

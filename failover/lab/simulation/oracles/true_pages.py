@@ -73,9 +73,9 @@ class PagesAreTrue(Oracle):
                 yield from (("in doubt", region), ("in doubt", ""))
             if fails or cut_off or not world.control_is_up(name) or not self._serves_all(name):
                 yield "clients fail", name
-            elif world.database is not None and world.database.beside:
-                if region not in map(world.region_of, world.database.writers()):
-                    yield "clients fail", name
+            database = world.database
+            if database and database.beside and region not in map(world.region_of, database.writers()):
+                yield "clients fail", name
         for application, ref in MAIN_WORKLOADS.items():
             if not any(world.ready(name, ref) for name in world.clusters):
                 yield "no replica", application
