@@ -18,10 +18,11 @@ MANAGER = "horizontal-pod-autoscaler"
 
 
 async def autoscale(world: TrueState) -> None:
-    """Never ends. An autoscaler leaves a workload at 0 replicas alone."""
+    """Never ends. An autoscaler leaves a workload at 0 replicas alone. Clients do not become fewer when a workload is deleted."""
     recent: defaultdict[ClusterName, deque[int]] = defaultdict(lambda: deque(maxlen=STABILIZATION))
+    demand = sum(world.first_replicas(name, API) for name in world.clusters)
     while True:
-        load = world.demand(API) * (1 + RISE * max(0.0, sin(world.mono / PERIOD_S)))
+        load = demand * (1 + RISE * max(0.0, sin(world.mono / PERIOD_S)))
         shares = answered_shares(world, "ledger")
         for name, cluster in world.clusters.items():
             workload = cluster.workloads.get(API)
