@@ -11,7 +11,7 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.owned_names import not_adopted
 from failover.model.plan import ApplicationPlan, Plan, RunKind
-from failover.model.policy import Application, OnShortage, WorkloadRef
+from failover.model.policy import Application, OnShortage, Workload, WorkloadRef
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep
 from failover.model.zones import DNSName
@@ -19,6 +19,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.intended.members import intended_set, switched_off_again
 from failover.planner.intended.names import Duties, Duty, duties_of, intended_values
 from failover.planner.losses import is_single_writer
+from failover.planner.needs import clients_in, need_of
 from failover.planner.records.record_changes import (
     current_set,
     is_ours,
@@ -30,6 +31,7 @@ from failover.planner.records.record_changes import (
     zone_unreadable,
 )
 from failover.planner.records.switching import cluster_values, standby_clusters, with_weights, without
+from failover.planner.service import service
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import Builder
 from failover.planner.together.groups import runs_in_each
@@ -154,15 +156,23 @@ def _switched(
     off = switched_off_again(fleet, application, after, duties)
     if fleet.request.by_person:
         after = intended_set(fleet, application, name, off, duties)
-    elif _keeps_floor(fleet, application, after, off, duties):
+    elif _keeps_floor(fleet, application, name.zone, after, off, duties):
         after = off
     return after if fleet.request.members_only else with_policy_ttl(name, after)
 
 
 def _keeps_floor(
-    fleet: FleetView, application: Application, held: RecordSet, after: RecordSet, duties: Duties
+    fleet: FleetView,
+    application: Application,
+    zone: ZoneName,
+    held: RecordSet,
+    after: RecordSet,
+    duties: Duties,
 ) -> bool:
-    """Whether the clusters that stay have the floor ready (I9). Clients that fail anyway wait for it only under `hold`."""
+    """Whether the clusters that stay have the floor ready (I9), and each has enough replicas for the clients that it gains.
+
+    Clients that fail anyway wait for the floor only under `hold`.
+    """
     own = cluster_values(fleet, held)
     staying = {cluster for value in after.answered for cluster in own.get(value, ())}
     leaving = {cluster for value in held.answered for cluster in own.get(value, ())} - staying
@@ -177,8 +187,20 @@ def _keeps_floor(
         unused = sum(state.wanted for one, state in states.items() if one in idle)
         return ready * 100 >= (demand - unused) * application.floor
 
+    def overloads(workload: Workload) -> bool:
+        clients, need = clients_in(fleet, application), need_of(fleet, application, workload)
+        states = {one: fleet.state(one, workload.ref) for one in (*staying, *leaving) if fleet.credited(one)}
+        ready = {one: state.ready for one, state in states.items() if state is not None}
+        if not all(ready.get(one) for one in leaving):
+            return False
+        changed = clients.after([(zone, RecordChange(before=held, after=after))])
+        before = service(clients, need, ready, floor=application.floor)
+        return not ready.keys().isdisjoint(
+            service(changed, need, ready, floor=application.floor).starved(before)
+        )
+
     return all(
-        is_ready(one.ref, demand.replicas)
+        is_ready(one.ref, demand.replicas) and not overloads(one)
         for one in application.workloads
         if not is_single_writer(fleet, one) and not runs_in_each(fleet, one)
         if (demand := fleet.demands.get((application.name, one.ref))) is not None
