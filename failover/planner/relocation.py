@@ -18,7 +18,7 @@ from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
 from failover.planner.records.record_changes import Traffic, plan_traffic
-from failover.planner.service import service, service_at
+from failover.planner.service import service, service_at, while_draining
 from failover.planner.step_order import StepOrder, running_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.targets import broken_there, only_unasked
@@ -127,19 +127,21 @@ def _as_served(
     """The moves with only the replicas that clients reach once the names have changed, and the clusters that get too few."""
     if not traffic.changes or traffic.held_back:
         return moves, {}
-    clients, found, starved = (
-        clients_in(fleet, application),
-        list[Move](),
-        dict[WorkloadRef, dict[ClusterName, int]](),
-    )
+    clients = clients_in(fleet, application)
     changed = clients.after(traffic.changes)
+    found, starved = list[Move](), dict[WorkloadRef, dict[ClusterName, int]]()
+    # A standby inherits the whole weight of a lost cluster, so it needs its replicas however badly those clients were served.
+    to_standby = fleet.unplanned and changed.has_raised_standby
     for move in moves:
         need = need_of(fleet, application, move.workload, move.loss.demand)
         after = service(changed, need, dict(move.credited), floor=application.floor)
         before = service(
             clients, need, {row.cluster: row.ready for row in move.placements}, floor=application.floor
         )
-        if short := {name: least for name, least in after.starved(before).items() if fleet.credited(name)}:
+        whole = need if fleet.unplanned else while_draining(clients, need, fleet.sources)
+        reached = service(changed, whole, dict(move.credited), floor=application.floor)
+        lacking = reached.starved(None if to_standby else before)
+        if short := {name: least for name, least in lacking.items() if fleet.credited(name)}:
             starved[move.workload.ref] = short
         found.append(move.serving(after))
     return tuple(found), starved

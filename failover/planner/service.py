@@ -4,7 +4,7 @@ The planner, the permit of each removal and `status` all ask `service`.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from math import ceil
 
@@ -29,6 +29,8 @@ class Need:
     follows_names: bool
     each: bool = False
     autoscaled: bool = False
+    drained: Collection[ClusterName] = ()
+    """Clusters whose clients and replicas both move to the others. Their replicas stay part of the demand."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,7 +99,7 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
         demand = min(need.demand, max(need.resting.values(), default=0) * len(reached))
         return Service(ready=reached, demand=demand, shares=shares, needed={}, least={})
     # A cluster that the policy no longer lists keeps its clients until it has left the names.
-    with_clients = {*at_rest, *(name for name in shares if name not in clients.listed)}
+    with_clients = {*at_rest, *need.drained, *(name for name in shares if name not in clients.listed)}
     idle = {name: count for name, count in need.resting.items() if name not in with_clients}
     # A reserve had no clients. Those of a cluster that the policy has taken out of the names are still there, but the floor
     # cannot ask for more replicas than the other clusters ever ran.
@@ -112,6 +114,11 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
         for name, count in needed.items()
     }
     return Service(ready=reached, demand=demand, shares=shares, needed=needed, least=least)
+
+
+def while_draining(clients: Clients, need: Need, sources: Collection[ClusterName]) -> Need:
+    """The need during a drain of `sources`. One that the policy no longer lists may still have clients, and they move too."""
+    return replace(need, drained=(clients.shares(need.resting).keys() & set(sources)) - clients.listed)
 
 
 def _at_rest(need: Need, cluster: ClusterName, shares: Shares, demand: int) -> Fraction:

@@ -64,6 +64,12 @@ def test_replicas_that_no_client_reaches_do_not_count_towards_the_floor() -> Non
     assert left_out(drain(without_east_in_the_name(2))) == "capacity-floor"
 
 
+def test_the_clients_of_a_drained_cluster_count_although_the_policy_no_longer_lists_it() -> None:
+    world = World(applications=[application(dns=(dns(clusters=(EAST, NORTH)),), floor=60)])
+    refusal = drain(world.hold(NORTH, state(ref(), 6, 4), room=0)).applications[0].left_out
+    assert "north would run 4 replicas of deployment/shop/web for 50 % of the clients" in str(refusal)
+
+
 def test_a_name_that_publishes_one_cluster_gets_the_first_that_can_carry_its_clients() -> None:
     name = dns(publish=Publish.FIRST, clusters=(WEST, EAST, NORTH))
     world = World(applications=[application(dns=(name,))], record_sets=[records(address(WEST))])

@@ -14,7 +14,7 @@ from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState
-from failover.planner.service import Need, Service, service
+from failover.planner.service import Need, Service, service, while_draining
 
 
 def capacity_floor_refusal(
@@ -59,6 +59,9 @@ def capacity_floor_refusal(
             yield _below_floor(application, plan, after, staying, situation, without)
             return
         if changes and not plan.run_kind.answers_loss:
+            if plan.run_kind is RunKind.DRAIN:
+                whole = while_draining(reading.clients, need, plan.sources)
+                after = service(reading.clients.after(changes), whole, ready, floor=application.floor)
             had = {row.cluster: row.ready for row in rows if row.workload == ref}
             for name, least in after.starved(
                 service(reading.clients, need, had, floor=application.floor)

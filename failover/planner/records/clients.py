@@ -87,6 +87,12 @@ class Clients:
             if not any(rest.value in self.values[name.record_type, one] for rest in held.resting)
         )
 
+    @property
+    def has_raised_standby(self) -> bool:
+        """Whether a weighted name sends clients to a member whose owner gives it weight 0."""
+        weighted = (held for held in self.names.values() if held.routing is Routing.WEIGHTED)
+        return any(held.is_standby(value) for held in weighted for value in held.answered)
+
     def _answered(self, name: DNSName, held: RecordSet) -> Shares:
         weights = {
             canonical_value(name.record_type, one): Fraction(held.weight_of(one) if held.weights else 1)

@@ -304,9 +304,13 @@ class _GroupPlan:
             max(lacking.get(name, 0), rule.min_replicas - state.wanted)
             for name, (rule, state) in case.candidates.items()
         )
-        found = {}
+        found, spare = {}, replicas - sum(lacking.values())
         for name, (rule, state) in case.candidates.items():
             least = state.wanted + lacking[name] if name in lacking else 0
+            if name in case.for_clients:  # it gets as much of what its clients need as is left
+                least = max(least, state.wanted)
+                more = max(0, min(spare, rule.min_replicas - least))
+                least, spare = least + more, spare - more
             # The policy's own minimums must not use up the replicas that make a cluster whole.
             found[name] = (
                 replace(rule, min_replicas=least if unmet > replicas else max(least, rule.min_replicas)),
