@@ -122,7 +122,7 @@ class Snapshot:
     usual: Mapping[tuple[ApplicationName, WorkloadRef], Mapping[ClusterName, int]] = field(
         default_factory=dict
     )
-    """The replicas that served each workload's clients when the fleet was last in order. Only that comparison gets them, too."""
+    """The replicas that served each workload's clients when the fleet was last in order."""
     reserved: tuple[Reservation, ...] = ()
     """Room that unfinished runs will use."""
     windows: tuple[tuple[ApplicationName, str], ...] = ()

@@ -157,6 +157,12 @@ def test_an_evacuation_that_leaves_something_behind_is_partial(plan: Plan, optio
     assert (told.outcome, told.missing) == ("partial", (found.summary,))
 
 
+def test_after_a_failback_that_lacked_room_a_sync_brings_the_rest() -> None:
+    plan = replace(evacuation_with(unplaced=2), run_kind=RunKind.FAILBACK)
+    found = outcome_of(plan, carried_out(plan))
+    assert (found.state, found.remedy, found.next_command) == (PARTIAL, "make room", "failover sync shop")
+
+
 def test_lost_replicas_of_workloads_that_run_in_each_cluster_are_no_shortage() -> None:
     plan = evacuation_with(capacity_lost=3)
     assert outcome_of(plan, carried_out(plan)).state is DONE

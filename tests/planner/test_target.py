@@ -10,6 +10,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule
 from failover.model.verdict import VerdictKind
 from failover.planner.intended.differences import compare
+from failover.planner.planning import plan
 from tests.planner.fleet import EAST, NORTH, THREE, WEST, placed
 from tests.planner.whole.stage import App, Part, Stage
 
@@ -153,6 +154,31 @@ def test_what_was_shed_stays_in_the_total_and_returns_with_the_failback() -> Non
     }
     stage.fail_back(EAST)
     assert running(stage) == running(stage, "blog") == dict.fromkeys(THREE, 4)
+
+
+def test_a_baseline_that_does_not_fit_takes_no_room_that_another_application_has_lent() -> None:
+    stage = two_in_a_full_fleet()
+    usual = {(one.application.name, one.ref(one.parts[0])): dict.fromkeys(THREE, 4) for one in stage.apps}
+    stage.lose(EAST)
+    stage.kinds.clear()
+    back = stage.plan(RunKind.FAILBACK, EAST, by_person=True)
+    regains = {step.id for step in back.scales if step.owner == "blog"}
+    web = stage.apps[0].ref(stage.apps[0].parts[0])
+    # Somebody asks for 10 replicas in west during the failback, which also fails to give blog its room back.
+    rows = (
+        replace(row, replicas=10) if (row.workload, row.cluster) == (web, WEST) else row
+        for row in back.resting or ()
+    )
+    steps = (step for step in back.steps if step.id not in regains)
+    stage.carry_out(replace(back, steps=tuple(steps), resting=tuple(rows)))
+    assert running(stage, "blog") == {EAST: 4, NORTH: 2, WEST: 2}
+    snapshot = replace(stage.snapshot, usual=usual)
+    stage.carry_out(plan(snapshot, stage.policy, stage.request(RunKind.SYNC, by_person=True)))
+    assert running(stage) == running(stage, "blog") == dict.fromkeys(THREE, 4)
+    shop_now, _ = compare(replace(stage.snapshot, usual=usual), stage.policy)[stage.apps[0].application.name]
+    assert (shop_now.replicas[web], shop_now.starved) == (18, ()), (
+        "4 replicas have always served the clients of west"
+    )
 
 
 def test_two_applications_cannot_hold_each_others_room() -> None:

@@ -383,6 +383,7 @@ class Context:
             inventories=tuple(self.observed.inventories[name] for name in sorted(self.observed.inventories)),
             zones=tuple(self.observed.zones[name] for name in sorted(self.observed.zones)),
             demands=self.demand.demands(self.policy, self.observed.inventories, moves, now),
+            usual=dict(self.demand.usual.replicas),
             cordons=self.operator_state.cordons,
             displacements=history.displacements,
             resting=moves.records,

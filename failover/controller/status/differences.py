@@ -93,7 +93,6 @@ class Comparison:
             hosting=hosting,
             zones=tuple(zones.values()),
             changed_at=context.history.changed_at,
-            usual=context.demand.usual.replicas,
         )
         self._found = compare(snapshot, context.policy)
         self._note_usual_replicas()

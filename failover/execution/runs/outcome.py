@@ -370,5 +370,8 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         return "", command_line(RunKind.DEPLOY, "", [first.application])
     if first.code == "workload-deleted":  # the failback closes the move
         return remedy, command_line(RunKind.SYNC, "", [first.application])
+    closes_move = plan.run_kind is RunKind.FAILBACK and _changes(plan)
+    if closes_move and all(one.code == UNPLACED for one in missing):
+        return remedy, command_line(RunKind.SYNC, "", names)
     domain = plan.domain.name if plan.run_kind.about_names else str(plan.domain) if plan.sources else ""
     return remedy, command_line(plan.run_kind, domain, names, options)

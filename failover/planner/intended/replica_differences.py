@@ -44,8 +44,11 @@ def starved_clusters(fleet: FleetView, application: Application, targets: Target
         }
         need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
         found = service(clients_in(fleet, application), need, ready, floor=application.floor)
+        usual = fleet.snapshot.usual.get((application.name, target.ref), {})
         for name in sorted(found.starved().keys() & states.keys()):
-            if target.others_away or name in target.stuck or name in target.no_room:
+            # Clients have never needed the part of a new baseline that finds no room. `loads_of` notices if they become more.
+            as_usual = name in usual and ready[name] >= usual[name]
+            if target.others_away or name in target.stuck or (name in target.no_room and not as_usual):
                 yield Starved(
                     cluster=name,
                     ready=ready[name],

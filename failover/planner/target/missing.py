@@ -99,7 +99,10 @@ def _add(
     room: Room,
     closed: Collection[ClusterName] = (),
 ) -> int:
-    """Adds replicas where clients go, and where the rest of its group runs. Returns how many found room."""
+    """Adds replicas where clients go, and where the rest of its group runs. Returns how many found room.
+
+    Only the replicas of a cluster that is away may take the room that another workload needs to return to its baseline.
+    """
     if not replicas:
         return 0
     workload, goal = target.workload, target.goal
@@ -111,12 +114,13 @@ def _add(
         if name in goal and name not in target.stuck and name not in closed
         if group is None or any(targets[ref].goal.get(name) for ref in group.least)
     }
+    places = room.places if target.others_away else room.unclaimed_places
     rules = [
         replace(
             rule,
             group=rule.group if weights.get(name) else rule.group + 100,
             max_replicas=min(
-                goal[name] + room.places(name, workload, state),
+                goal[name] + places(name, workload, state),
                 goal[name] + replicas if rule.max_replicas is None else rule.max_replicas,
             ),
         )

@@ -1,6 +1,7 @@
 """Tracks the free room of each cluster while the targets of several applications take from it."""
 
 from collections import Counter
+from dataclasses import dataclass
 from functools import cached_property
 
 from failover.model.ids import ClusterName
@@ -14,13 +15,23 @@ from failover.planner.placement.free_room import free_room
 from failover.planner.targets import target_refusals
 
 
+@dataclass(frozen=True, slots=True)
+class _Addition:
+    """`savepoint`: of the free capacity before these replicas took their room."""
+
+    savepoint: int
+    cluster: ClusterName
+    workload: WorkloadRef
+    replicas: int
+    on_new_nodes: int
+
+
 class Room:
     """Counts nothing until a cluster is to grow: a fleet at rest needs no room."""
 
     def __init__(self, fleet: FleetView) -> None:
         self._fleet = fleet
-        self._taken: list[tuple[int, ClusterName, int]] = []
-        """The savepoint before each addition, its cluster, and its replicas on new nodes."""
+        self._taken: list[_Addition] = []
 
     @cached_property
     def _free(self) -> FreeCapacity:
@@ -35,11 +46,32 @@ class Room:
         """How many more replicas fit there."""
         return self._free.places(cluster, asked_by(workload, state), state.scheduling)
 
+    def unclaimed_places(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
+        """How many more replicas fit there once the other workloads have their baseline replicas back, up to the usual ones."""
+        before = self._free.savepoint()
+        for ref, records in self._fleet.moves.records.items():
+            other, record = self._fleet.state(cluster, ref), records.get(cluster)
+            if ref == workload.ref or other is None or record is None:
+                continue
+            planned = sum(
+                one.replicas for one in self._taken if (one.cluster, one.workload) == (cluster, ref)
+            )
+            baseline = record.resting.replicas
+            usual = self._fleet.snapshot.usual.get((record.resting.application, ref), {}).get(
+                cluster, baseline
+            )
+            lacking = min(baseline, usual) - max(other.wanted, record.set_to) - planned
+            if (fits := min(lacking, self._free.places(cluster, other.requests, other.scheduling))) > 0:
+                self._free.take(cluster, other.requests, fits, other.scheduling)
+        places = self.places(cluster, workload, state)
+        self._free.rollback(before)
+        return places
+
     def take(self, cluster: ClusterName, workload: Workload, state: WorkloadState, replicas: int) -> int:
         """Takes the room of as many of these replicas as fit, and returns their number."""
         fits, before = min(replicas, self.places(cluster, workload, state)), self._free.savepoint()
         new = self._free.take(cluster, asked_by(workload, state), fits, state.scheduling)
-        self._taken.append((before, cluster, new))
+        self._taken.append(_Addition(before, cluster, workload.ref, fits, new))
         return fits
 
     def savepoint(self) -> int:
@@ -48,14 +80,14 @@ class Room:
     def rollback(self, savepoint: int) -> None:
         """Returns all room that was taken since."""
         if savepoint < len(self._taken):
-            self._free.rollback(self._taken[savepoint][0])
+            self._free.rollback(self._taken[savepoint].savepoint)
             del self._taken[savepoint:]
 
     def on_new_nodes(self, savepoint: int) -> Counter[ClusterName]:
         """The replicas since the savepoint that need nodes which do not exist yet."""
         found: Counter[ClusterName] = Counter()
-        for _, cluster, number in self._taken[savepoint:]:
-            found[cluster] += number
+        for one in self._taken[savepoint:]:
+            found[one.cluster] += one.on_new_nodes
         return +found
 
     def held_by_substitutes(

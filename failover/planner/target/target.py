@@ -125,7 +125,13 @@ def return_to_rest(fleet: FleetView, application: Application, targets: Targets,
             if state is None or lacking <= 0 or cluster not in target.goal:
                 continue
             if cluster in homes or _may_grow(fleet, application, target, cluster, room):
-                fits = room.take(cluster, target.workload, state, lacking)
+                usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(cluster)
+                allowed = lacking
+                if cluster not in homes and usual is not None and usual < target.goal[cluster] + lacking:
+                    # A baseline that has grown since must not take the room that another workload has only lent.
+                    unclaimed = room.unclaimed_places(cluster, target.workload, state)
+                    allowed = min(lacking, max(usual - target.goal[cluster], unclaimed))
+                fits = room.take(cluster, target.workload, state, allowed)
                 target.goal[cluster] += fits
                 target.no_room |= {cluster: lacking - fits} if fits < lacking else {}
                 grown.append((target, fits))
