@@ -234,7 +234,8 @@ def test_after_a_lost_journal_the_zone_tells_what_the_members_rest_at(records: R
         assert fleet.controller is not None
         await fleet.controller.command({**PERSON, "verb": "resume"})
         await fleet.clock.sleep(30)
-        assert (fleet.answered, told(fleet)[1]) == ({"south", "west"}, {"name-lacks": "warn"})
+        assert fleet.answered == {"south", "west"}
+        assert told(fleet)[1] == {"name-lacks": "warn", "surplus-replicas": "warn"}
         await start(fleet, "sync")
         await ended(fleet, 1)
         assert fleet.holds(records)
