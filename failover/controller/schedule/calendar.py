@@ -199,7 +199,7 @@ class Calendar:
         context, name = self._context, schedule.name
         if schedule.job not in CHECKS or name not in self._last:
             return False
-        if (now - self._last_at[name]).total_seconds() < REPEAT_S:
+        if abs((now - self._last_at[name]).total_seconds()) < REPEAT_S:  # the clock may have been set back
             return False
         if (name in self._running and not self._running[name].done()) or context.runs_under_way():
             return False
