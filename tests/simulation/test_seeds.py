@@ -122,7 +122,7 @@ def test_what_a_thousand_seeds_met_too_seldom_is_said() -> None:
 
 
 def test_of_fewer_than_a_thousand_seeds_only_comparisons_are_asked() -> None:
-    assert Sweep(seeds=299).below_the_mark() == []
+    assert Sweep(seeds=199).below_the_mark() == []
     found = Sweep(seeds=300, checks=Counter(dict.fromkeys(coverage.COMPARED, 600)))
     assert found.below_the_mark() == []
     found.checks["I44 RestingDivision"] = 17

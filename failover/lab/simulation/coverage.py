@@ -108,7 +108,7 @@ DATABASE_STEPS = (
 )
 
 
-COMPARING_SEEDS = 300
+COMPARING_SEEDS = 200
 COMPARED = {
     "I44 RestingTotal": 2.0,
     "I44 RestingDivision": 2.0,
