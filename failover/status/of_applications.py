@@ -42,9 +42,12 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
     for one in sorted(differences, key=lambda one: not _is_dropped(one)):
         for cluster in one["failing"]:
             dead.setdefault(cluster, []).append(one)
+    failures = (one for row in status["applications"] for one in row.get("failures", ()))
+    long_empty = {one["cluster"] for one in failures if one["cause"] == "no-replica" and one["lasting"]}
     for cluster, (first, *others) in dead.items():
         outage = lost.get(cluster)
         lasting = outage is not None or seconds_of(status["at"]) - seconds_of(first["since"]) >= FAILING_S
+        lasting |= cluster in long_empty
         moving = outage is not None and outage.run is not None and outage.run["state"] in OPEN
         own = outage is None or (outage.run is not None and not moving and not status["refusals"])
         sentence = first["sentence"] + (f"; likewise {counted(len(others), 'more name')}" if others else "")
@@ -241,7 +244,7 @@ def _is_past(status: Status, job: Schedule) -> bool:
     if job["next"] == "suspended":
         return True
     changes = job["job"] not in CHECKS and job["result"] in ("unknown (failed)", "unknown (missed)")
-    return changes and seconds_of(status["at"]) - seconds_of(job.get("at")) >= MISSED_JOB_PAGES_S
+    return changes and abs(seconds_of(status["at"]) - seconds_of(job.get("at"))) >= MISSED_JOB_PAGES_S
 
 
 def of_promises(status: Status, found: list[Outage]) -> Iterator[Condition]:

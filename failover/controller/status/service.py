@@ -112,10 +112,16 @@ class ServiceRows:
     ) -> Failure:
         key = (row["name"], cluster, cause)
         first = found.since_mono if found and found.since_mono is not None else now.mono
-        began, mono, _ = self._began.get(key) or (
-            Beginning(Now(wall=now.wall_of(first), mono=first)),
-            first,
-            0.0,
+        # The inventory may explain a failing check only later. That must not begin the wait for a page anew.
+        earlier = self._began.get((row["name"], cluster, "check")) if cause == "no-replica" else None
+        began, mono, _ = (
+            self._began.get(key)
+            or earlier
+            or (
+                Beginning(Now(wall=now.wall_of(first), mono=first)),
+                first,
+                0.0,
+            )
         )
         self._began[key] = (began, mono, now.mono)
         lasting = found.lasting if found else now.mono - mono >= LASTING_S
