@@ -55,7 +55,7 @@ class Sweep:
     @property
     def of_databases(self) -> bool:
         """Whether its seeds have a database. Those have faults, oracles and marks of their own."""
-        return any(SHAPES[name].database for name in self.fleets)
+        return any(SHAPES[name].database and not SHAPES[name].drilled for name in self.fleets)
 
     def by_class(self) -> dict[Harm, list[int]]:
         """The failed seeds. Each counts once, in the class of its worst finding."""
