@@ -244,7 +244,7 @@ def test_replicas_of_a_lost_cluster_stay_demand_although_their_substitutes_are_g
     assert demand_after([run_of(whole)], after) == 18
     substitute = whole.scales[0].cluster
     assert demand_after([run_of(whole)], after | {substitute: 6}) == 15, "somebody has set them back"
-    assert demand_after([run_of(whole)], after, deleted=substitute) == 12, "only its own six go with it"
+    assert demand_after([run_of(whole)], after, deleted=substitute) == 18, "a deletion changes no baseline"
 
 
 def test_replicas_that_were_never_added_stay_demand() -> None:
@@ -270,7 +270,9 @@ def demand_after(runs: list[Run], replicas: Mapping[ClusterName, int], deleted: 
                 cluster=name,
                 uid="u",
                 taken_mono=100.0,
-                workloads=(WorkloadState(ref=WEB, exists=True, wanted=count, ready=count),),
+                workloads=(
+                    WorkloadState(ref=WEB, exists=True, wanted=count, ready=count, resource_version="7"),
+                ),
             )
             for name, count in counts.items()
         }

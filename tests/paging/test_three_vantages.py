@@ -98,7 +98,7 @@ def test_a_failback_ends_the_incident_so_that_a_loss_right_after_it_pages() -> N
         run = (await fleet.controller.command(PERSON | request))["run"]
         await fleet.until(lambda: fleet.controller.context.runs[run].state == "done", seconds=600, step=1)
         await lose_north(fleet)
-        assert fired(fleet, "pager") == [INCIDENT, INCIDENT]
+        await fleet.until(lambda: fired(fleet, "pager") == [INCIDENT, INCIDENT], seconds=1)
         fleet.revive_cluster("north-1")
         await fail_back(fleet)
         await fleet.until(lambda: not fleet.receivers.open, seconds=5)
