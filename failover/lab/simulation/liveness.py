@@ -173,10 +173,14 @@ def _is_explained(
         CANNOT_JUDGE if _votes_are_hindered(world) or _lost_its_quorum(world) or cordoned else frozenset()
     )
     regions = {world.region_of(name) for name in lost}
+    refused_whole = any(not one["application"] and one.get("about") in regions for one in status["refusals"])
     return (
         bool(_warnings(world, status, codes))
         or any(run["state"] in OPEN and application in run["applications"] for run in status["runs"])
-        or any(_concerns(one, application, regions) for one in _warnings(world, status, LEFT_TO_PEOPLE))
+        or any(
+            refused_whole or _concerns(one, application, regions)
+            for one in _warnings(world, status, LEFT_TO_PEOPLE)
+        )
     )
 
 
