@@ -10,7 +10,7 @@ from dataclasses import replace
 from failover.lab.simulation import trace
 from failover.lab.simulation.autoscalers import MANAGER
 from failover.lab.simulation.faults import FAULTS
-from failover.lab.simulation.fleet import BATCH, BOOKS, MAIN_WORKLOADS, WEB, WEIGHTED, ZONE
+from failover.lab.simulation.fleet import API, BATCH, BOOKS, MAIN_WORKLOADS, WEB, WEIGHTED, ZONE
 from failover.lab.simulation.lost_requests import Resolvers
 from failover.lab.simulation.oracles.base import Runs
 from failover.lab.simulation.settling import follow_status
@@ -48,7 +48,12 @@ class Witness:
 
     def begin(self) -> None:
         """Take a note now and in every second to come."""
-        self._first = truth.fleet_of(self._world)
+        world = self._world
+        self._first = first = truth.fleet_of(world)
+        if world.to_push is not None:  # a time window may have changed the weights of `ledger` already
+            found = first.replicas[API.name]
+            api = {name: one._replace(wanted=world.first_replicas(name, API)) for name, one in found.items()}
+            self._first = replace(first, replicas={**first.replicas, API.name: api})
         if self._world.database is not None:
             promote = self._world.database.database.promote
             self._accept(loss=promote is not Promote.PERSON, second_writer=promote is Promote.UNFENCED)
