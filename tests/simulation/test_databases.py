@@ -32,7 +32,10 @@ SEEDS = DATABASE_SEEDS[:1000]
 
 
 def test_the_seeds_have_every_kind_of_database_and_every_fault() -> None:
-    assert {shape_of(seed) for seed in SEEDS} == set(WITH_DATABASE)
+    assert {shape_of(seed) for seed in SEEDS} == {
+        *WITH_DATABASE,
+        *(one.with_notifiers() for one in WITH_DATABASE),
+    }
     assert not shape_of(DATABASE_SEEDS.start - 1).database
     (shop,) = policy().applications
     drawn = [with_database(replace(policy(), applications=(shop, shop)), seed) for seed in SEEDS]
