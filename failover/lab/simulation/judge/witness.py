@@ -138,6 +138,8 @@ class Witness:
     def _note_change(self, event: trace.Applied) -> None:
         """Compare the failures with and without this one change, as if resolvers followed at once."""
         world, run = self._world, self._runs.of_intent(event.intent)
+        if event.kind == "object" and event.seen is None:
+            return  # a creation removes no replica: others have, since the last note
         for name, known in self._endpoints.items():
             now = truth.endpoints_of(world, name, truth.demand_of(world, name))
             shares = earlier_shares = truth.shares_of(world, name, [self._zone_versions[-1]])
