@@ -28,7 +28,7 @@ Content = tuple[tuple[Item, ...], int]
 
 @dataclass(slots=True, kw_only=True)
 class _ClusterCopy(Generic[Item]):
-    """What this controller knows of one cluster's copy. `text`: None until it was read and taken in."""
+    """The state of the copy in one cluster's fence ConfigMap. `text`: None until this controller has read and adopted it."""
 
     text: str | None = None
     content: Content[Item] | None = None
@@ -68,7 +68,7 @@ class CopyKeeper(ABC, Generic[Item]):
 
     @abstractmethod
     def _wanted(self, name: ClusterName, held: Content[Item] | None) -> Content[Item] | None:
-        """What the copy should hold instead of `held`; None while it must stay as it is."""
+        """The entries that should replace `held` in this cluster's copy; None while the copy must not be written."""
 
     @abstractmethod
     def _text(self, content: Content[Item]) -> str: ...

@@ -110,7 +110,7 @@ def to_recover(
     runs: Iterable[Run],
     recovered: Iterable[Recovered],
 ) -> BaselinesRecovered | None:
-    """What a journal takes from a copy whose last entry it lacks; None if it knows better about every workload there.
+    """The journal entry that restores baselines from a cluster's copy; None if the journal is newer for every workload.
 
     The journal keeps a workload that one of its runs, or another copy, has recorded since this copy was written. It forgets one that
     was at its baseline according to the copy, unless an unfinished run may still change it.

@@ -193,7 +193,7 @@ def find_overwritten_scales(
 def set_back(
     step: ScaleStep, state: WorkloadState, write: LastWrite | None = None, read_at: datetime | None = None
 ) -> SetBack | None:
-    """What somebody else has changed against a step that landed; None if nothing.
+    """The change with which a person or a tool has undone a finished step; None if there is none.
 
     `write`: the step's own. Without it, the caller has to know that `state` was read after the step.
 

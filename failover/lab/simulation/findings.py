@@ -1,4 +1,4 @@
-"""What the judge and the oracles find, and the three classes into which a sweep sorts it."""
+"""The findings of the judge and the oracles, and the three classes into which a sweep sorts them."""
 
 from dataclasses import dataclass
 from enum import StrEnum

@@ -31,7 +31,7 @@ class Endpoint(NamedTuple):
 
 
 def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, Endpoint]) -> Failures:
-    """What fails if an application's clients spread like this. For example, a third goes to a dead cluster: 33 % fail."""
+    """The shares of an application's requests that fail, by cause. For example, a third goes to a dead cluster: 33 % fail."""
     dead = errors = overload = no_writer = 0.0
     for name, share in shares.items():
         if name == FOREIGN or share <= 0:
@@ -102,7 +102,7 @@ class Replicas(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fleet:
-    """What runs and what is published. `replicas`: by workload and cluster. `published`: the clusters in each application's name."""
+    """The replicas and DNS names of a fleet. `replicas`: by workload and cluster. `published`: the clusters in each application's name."""
 
     replicas: Mapping[str, Mapping[str, Replicas]]
     published: Mapping[str, frozenset[str]]

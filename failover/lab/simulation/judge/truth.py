@@ -75,7 +75,7 @@ def _ready(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:
 
 
 def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, Endpoint]:
-    """What a client of the application meets in each cluster."""
+    """For each cluster: whether the application answers there, its capacity, and whether it reaches a database writer."""
     ref, found = MAIN_WORKLOADS[application], dict[str, Endpoint]()
     parts = world.parts if ref in world.parts else ()
     writing = _clusters_that_write(world, application)
@@ -109,7 +109,7 @@ def _clusters_that_write(world: TrueState, application: str) -> set[ClusterName]
 
 
 def fleet_of(world: TrueState) -> Fleet:
-    """What runs and what is published now."""
+    """The replicas of every workload and the clusters in every DNS name, as they are now."""
     replicas: dict[str, dict[str, Replicas]] = {}
     for name, cluster in world.clusters.items():
         for ref, one in cluster.workloads.items():
