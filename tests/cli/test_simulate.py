@@ -30,8 +30,13 @@ def test_a_story_that_is_kept_is_played_again_to_the_same_log(tmp_path: Path) ->
         "simulate", "--seed", "3", *MILD, "--shrink", "--save", str(kept), "-o", "json", state=tmp_path
     )
     assert "seed 3 holds: there is nothing to shrink" in drawn.stderr
-    told = failover("simulate", "--story", str(kept), "-o", "json", state=tmp_path)
+    again = tmp_path / "again.json"
+    told = failover(
+        "simulate", "--story", str(kept), "--shrink", "--save", str(again), "-o", "json", state=tmp_path
+    )
     assert told.returncode == 0, told.stderr
+    assert "seed 3 holds: there is nothing to shrink" in told.stderr
+    assert again.read_text() == kept.read_text()
     assert json.loads(told.stdout)["digest"] == json.loads(drawn.stdout)["digest"]
 
 
