@@ -2,6 +2,7 @@
 
 from collections import Counter
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
@@ -92,6 +93,38 @@ def test_what_a_preparation_has_created_is_not_created_again() -> None:
             for state in seen.states
             if not state.exists and state.ref.name == "site"
         ] == []
+        await site.fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("confirm_s", [1.0, 2.0, 3.0])
+def test_an_evacuation_uses_the_workload_that_its_preparation_has_just_created(confirm_s: float) -> None:
+    """The API server of west-1 takes a second to list workloads, so its inventory is older than the creation."""
+
+    async def story() -> None:
+        timing = Timing(interval_s=1.0, timeout_s=1.0, confirm_s=confirm_s, stable_s=10.0)
+        site = await a_site(mode=Mode.AUTO, changes={"timing": timing, "guards": GUARDS})
+        await site.deploy()
+        site.fleet.clusters[ClusterName("west-1")].objects.remove(("", "namespaces", "", "site"))
+        await site.fleet.until(lambda: _lacks(site), seconds=120)
+        assert site.fleet.controller is not None
+        port = site.fleet.controller.context.ports.clusters[ClusterName("west-1")]
+
+        def slowly(read: Any) -> Any:
+            async def late(*arguments: Any, **options: Any) -> Any:
+                found = await read(*arguments, **options)
+                await site.fleet.clock.sleep(1.0)
+                return found
+
+            return late
+
+        port.inventory, port.read_workloads = slowly(port.inventory), slowly(port.read_workloads)  # type: ignore[method-assign]
+        site.fleet.kill_cluster("north-1")
+        await site.fleet.until(lambda: runs(site.fleet)[-1].plan.run_kind.answers_loss, seconds=90)
+        await site.fleet.until(lambda: runs(site.fleet)[-1].state.final, seconds=90)
+        south, west = (site.replicas[name] for name in ("south-1", "west-1"))
+        assert abs(south - west) <= 1
         await site.fleet.stop()
 
     run_virtual(story())

@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
+from math import inf
 
 from failover.controller.decisions.by_hand import with_command
 from failover.controller.decisions.drift_repair import DriftRepairer
@@ -181,12 +182,17 @@ class AutomationLoop:
                 await self._open_automatic((plan, True))
 
     async def _plan(self, request: PlanRequest) -> tuple[Plan, Snapshot]:
-        """The plan for an outage. It waits for no API server that is busy with a preparation, and counts on what that has sent."""
+        """The plan for an outage. It waits for no API server that is busy with a preparation, and counts on what that has sent.
+
+        The exception is a cluster in which the preparation has created a workload: no replicas can be planned there until it was read.
+        """
         context = self.context
         prepared = bool(context.history.preparations)
         await context.observed.catch_up(
             context.policy, context.changes.latest(), BUSY_S if prepared else CATCH_UP_S
         )
+        if unread := self._preparer.clusters_with_unread_workloads():
+            await context.observed.catch_up(context.policy, dict.fromkeys(unread, inf), CATCH_UP_S)
         began = context.now().mono
         snapshot = with_sent_replicas(
             context.snapshot(), [run for run in context.open_runs() if run.plan.prepares]

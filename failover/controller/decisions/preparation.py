@@ -19,11 +19,11 @@ from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.reservations import changed_applications
 from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName, Domain, DomainKind, RegionName
-from failover.model.journal import AbortRequested, Entry, Run
+from failover.model.journal import AbortRequested, Entry, Run, StepState
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import ClusterEntry, Mode
-from failover.model.steps import ScaleStep
+from failover.model.steps import ObjectStep, ScaleStep
 from failover.model.verdict import Judgement, Verdict
 from failover.planner import end_preparation
 from failover.planner import plan as make_plan
@@ -133,6 +133,19 @@ class Preparer:
         if len(suspicion.sources) == 1 and len(here) > 1:
             return Domain(kind=DomainKind.CLUSTER, name=suspicion.sources[0])
         return Domain(kind=DomainKind.REGION, name=suspicion.region)
+
+    def clusters_with_unread_workloads(self) -> set[ClusterName]:
+        """The clusters that answer, and whose inventory lacks a workload that a preparation has created there."""
+        context, observed = self.context, self.context.observed
+        standing = (run for runs in context.history.preparations.values() for run in runs)
+        return {
+            step.cluster
+            for run in (*standing, *(run for run in context.open_runs() if run.plan.prepares))
+            for step in run.plan.steps
+            if isinstance(step, ObjectStep) and run.steps[step.id].state is StepState.DONE
+            if (ref := step.object.workload) is not None and observed.asked_at(step.cluster, ref) is None
+            if observed.may_answer(step.cluster)
+        }
 
     # -- afterwards ----------------------------------------------------------------------------------------------------
 
