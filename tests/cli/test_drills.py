@@ -11,6 +11,7 @@ from failover.cli import exit_codes as exits
 from failover.lab.play import DRILL
 from failover.lab.processes import LAB_ADMIN
 from tests.policy.test_databases import document
+from tests.servers.process import wait_until
 from tests.support.shop import Shop
 
 
@@ -21,6 +22,12 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     (made.lab.policies / "drills.yaml").write_text("---\n".join(drills))
     try:
         made.open()
+        wait_until(
+            lambda: made.failover("drill", "run", "region", "--dry-run").returncode == exits.DONE,
+            what="requests by name from every vantage",
+            timeout_s=120,
+            processes=(),
+        )
         yield made
     finally:
         made.lab.stop()

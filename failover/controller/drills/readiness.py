@@ -112,7 +112,10 @@ def of_the_requests(
                 yield Refusal(code="failing", sentence=sentence)
     reporting = [one.name for one in context.policy.fleet.vantages if seen.get(one.name, since) > since]
     if asking and (older := [one for one in reporting if one not in asking]):
-        sentence = f"vantage {some(older)} reports, but asks for no application by name: upgrade it"
+        sentence = (
+            f"vantage {some(older)} reports, but has not asked for any application by name lately. "
+            "If the controller or the vantage has just started, try again; otherwise upgrade the vantage"
+        )
         yield Refusal(code="older-vantage", sentence=sentence)
 
 
