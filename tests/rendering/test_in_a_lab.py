@@ -67,6 +67,8 @@ def test_a_chart_is_deployed_and_its_last_version_fails_over_while_helm_hangs(sh
     shop.healthy()
     faults.region(shop.lab, "north", True, {})
     shop.until(lambda status: ready_outside_north(status) == everywhere)
+    # A preparation starts those replicas before the loss is confirmed. Until then, charts are still rendered.
+    shop.until(lambda status: any(one["confirmed"] and not one["serves"] for one in status["clusters"]))
 
     (policies / "store/hang").unlink()
     refused = shop.failover("deploy", "store", "--yes")
