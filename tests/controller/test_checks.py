@@ -167,6 +167,22 @@ def test_a_failure_that_only_requests_through_dns_meet_pages() -> None:
     play(story, paged_policy(data_probe=DataProbe()))
 
 
+def test_few_requests_through_dns_do_not_keep_a_page_open_while_the_direct_check_passes() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fleet.clock.sleep(30)
+        for failing in (
+            True,
+            False,
+        ) * 8:  # a half of the requests: chance alone would need 30 passes to end it
+            fleet.paths.clients.pop((SHOP, NORTH), None)
+            fleet.paths.clients |= {(SHOP, NORTH): Outcome.TLS} if failing else {}
+            await fleet.clock.sleep(20)
+        assert seen(fleet)[1] == "failing"
+        await fleet.until(lambda: seen(fleet)[1] == "serving", seconds=70, step=5)
+
+    play(story, paged_policy(data_probe=DataProbe()))
+
+
 def test_a_failing_probe_pages_as_a_loss_and_not_a_second_time() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.paths.applications[SHOP, NORTH] = Outcome.SERVER_ERROR

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from failover.health.checks.chance import VANTAGES_MIN
 from failover.health.checks.meaning import STRENGTH, meaning_of, passed_with
-from failover.health.checks.series import CheckSeries
+from failover.health.checks.series import LASTING_S, CheckSeries
 from failover.model.checks import BY_HTTPS, Answer, Certificate, Finding, Service
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeKind, ProbeResult, Signal
@@ -135,7 +135,24 @@ class Checks:
             if was != (series.failing, series.lasting):
                 self.changes += 1
                 self._troubled.add(name)
+        if meaning and name in self._troubled:
+            self._end_old_failures_by_name(known, key.cluster, at_mono)
         return meaning
+
+    def _end_old_failures_by_name(self, known: _OfApplication, cluster: ClusterName, at_mono: float) -> None:
+        """A cluster with a small DNS weight gets few requests by name, so their own passes would take many minutes to end a failure.
+
+        A minute without a failure is enough while the cluster's direct checks pass.
+        """
+        direct = [
+            (known.series.get(key), known.definitions[key]) for key in known.at_cluster.get(cluster, ())
+        ]
+        for key in [key for key, one in known.series.items() if one.failing and key.by_name]:
+            if key.cluster == cluster and known.series[key].has_passed_since(at_mono - LASTING_S):
+                states = {one and one.finding(at_mono, _fresh_s(asked)).state for one, asked in direct}
+                if states == {Service.SERVING}:
+                    del known.series[key]
+                    self.changes += 1
 
     def judge_own(self, definition: ProbeDefinition, result: ProbeResult) -> Finding:
         """Judges one request that the controller has sent itself: serving, failing or unverified."""

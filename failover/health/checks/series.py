@@ -92,6 +92,11 @@ class CheckSeries:
             return Finding(state=Service.UNVERIFIED, sentence=f"the last requests failed ({self._failure})")
         return Finding(state=Service.SERVING, sentence="the check passes")
 
+    def has_passed_since(self, at_mono: float) -> bool:
+        """Whether the latest request passed, and none has failed since that time."""
+        recent = [one for one in self._samples if one.at_mono >= at_mono] or self._samples[-1:]
+        return all(one.passed for one in recent)
+
     def _end(self) -> None:
         self._samples, self.failing, self.lasting = [], False, False
 
