@@ -15,7 +15,7 @@ from failover.model.policy import Application, WorkloadRef
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import is_known
-from failover.planner.intended.replica_differences import Starved
+from failover.planner.intended.replica_differences import Starved, tells_its_load
 from failover.planner.needs import clients_in, need_of
 from failover.planner.records.clients import Shares
 from failover.planner.service import Ready, service
@@ -62,15 +62,16 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     serving = {
         name: number for name, count in found.ready.items() if (number := min(count, baseline.get(name, 0)))
     }
-    usual = dict(fleet.snapshot.usual.get((application.name, target.ref), {}))
-    usual |= {name: count for name, count in serving.items() if count > usual.get(name, 0)}
+    # A baseline that grows while the fleet is out of order, as by a deploy during a loss, does not prove more clients.
+    usual = serving | dict(fleet.snapshot.usual.get((application.name, target.ref), {}))
     baseline_shares = clients.resting_shares(baseline)
     needed = needed_replicas(sum(found.needed.values(), Fraction()), usual, baseline_shares, found.shares)
     # A cluster without any ready replica has a condition of its own.
     overloaded = tuple(
         Starved(cluster=name, ready=ready[name], needed=ceil(count), stuck=name in target.stuck)
         for name, count in sorted(needed.items())
-        if 0 < ready.get(name, 0) < LEAST_READY * count and not _can_scale_itself(fleet, target, name)
+        if 0 < ready.get(name, 0) < LEAST_READY * count
+        if tells_its_load(target) and not _can_scale_itself(fleet, target, name)
     )
     in_order = (
         not overloaded

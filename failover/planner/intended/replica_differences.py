@@ -29,6 +29,11 @@ class Starved:
     stuck: bool
 
 
+def tells_its_load(target: Target) -> bool:
+    """False for a workload with one replica in each cluster: it needs that one to serve at all, however few clients it has."""
+    return any(count > 1 for count in target.replicas.resting.values())
+
+
 def starved_clusters(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Starved]:
     """Only while a cluster is away, or replicas are stuck or have no room: others are starting. During a run, those count as ready."""
     busy = any(name == application.name for name, _ in fleet.snapshot.busy)
@@ -48,6 +53,8 @@ def starved_clusters(fleet: FleetView, application: Application, targets: Target
         for name in sorted(found.starved().keys() & states.keys()):
             # Clients have never needed the part of a new baseline that finds no room. `loads_of` notices if they become more.
             as_usual = name in usual and ready[name] >= usual[name]
+            if ready[name] and not tells_its_load(target):
+                continue
             if target.others_away or name in target.stuck or (name in target.no_room and not as_usual):
                 yield Starved(
                     cluster=name,
