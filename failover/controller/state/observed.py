@@ -34,6 +34,8 @@ from failover.supervision import start_task
 FENCE_EVERY_S = 60.0
 SILENT_AFTER_S, SILENT_FOR_S = 2.0, 30.0
 """A cluster is silent if a reading failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
+ZONE_RETRY_S, ZONE_RETRIES = 5.0, 24
+"""A zone that has just become unreadable is read more often, so that its page does not outlast a short failure."""
 NEVER = float("-inf")
 Name = TypeVar("Name", bound=str)
 NEEDS_A_PERSON = (LocalFault, Rejected)
@@ -287,14 +289,16 @@ class ObservedFleet:
 
     async def _watch_zone(self, policy: Policy, name: ZoneName) -> None:
         interval, (names, _) = policy.fleet.timing.inventory_interval_s, zone_names(policy.publishers, name)
+        failures = 0
         while True:
-            await self.read_zone(policy, name)
+            failures = 0 if await self.read_zone(policy, name) else failures + 1
             for answer in await self.zone_health.ask_servers(name, self.zones.get(name)):
                 self.on_server(name, answer)
             if (state := self.zones.get(name)) is not None:
                 await self.fallbacks.watch(policy, state)
             await self.zone_health.ask_provider(name, names, self._changed_at.get(name, NEVER))
-            await self._ports.clock.sleep(interval * self._ports.random.uniform(0.9, 1.1))
+            pause_s = min(interval, ZONE_RETRY_S) if 0 < failures <= ZONE_RETRIES else interval
+            await self._ports.clock.sleep(pause_s * self._ports.random.uniform(0.9, 1.1))
 
     async def read_zone(self, policy: Policy, name: ZoneName) -> ZoneState | None:
         """Read the record sets of a zone that the policy names or that are ours; None if that fails (see `zone_errors`)."""

@@ -60,7 +60,7 @@ class ConditionWatch:
             [(one.code, one.subject) for one in judgement.alerts if one.page],
             [(run.id, run.state) for run in context.open_runs()],
             (context.doubt, context.journal_trouble, context.disk_full, context.notices.added),
-            context.checks.changes,
+            (context.checks.changes, sorted(context.observed.zone_errors)),
         )
 
     def fresh_status(self) -> Status:
