@@ -14,6 +14,7 @@ PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 PARTIAL_S = 900.0
 """How long a run that ended incomplete is a condition, unless a later run takes up its applications."""
 READ_S = 30.0
+TOLD_S = 60.0
 RESTORING = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
 """The kinds of run whose shortfall shows as missing replicas or as a difference."""
 RESUME = ("failover resume",)
@@ -135,14 +136,23 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
             yield Condition.of(
                 "run-partial",
                 run["id"],
-                # Clients that a failback did not bring home stay where they are served.
-                severity=WARN if run["run_kind"] == "failback" or _is_mended(status, run) else DEFAULT,
+                severity=DEFAULT if _needs_a_person(status, run, now) else WARN,
                 sentence=f"The {_title(run)} ended incomplete: {run.get('missing') or run['sentence']} (`failover report {run['id']}`)",
                 since=run["closed_at"],
                 commands=(command,) if (command := run.get("next_command")) else (),
                 rank=Rank.DIFFERENCE if _is_unread(run, now) else DEFAULT,
                 run=_title(run),
             )
+
+
+def _needs_a_person(status: Status, run: Run, now: float) -> bool:
+    """Whether an incomplete run pages. Clients that a failback did not bring home stay where they are served.
+
+    A person's command has just told that person. It pages only after the clusters had time to show whether anything is missing.
+    """
+    typed = run["actor"] != "automation" and run["run_kind"] in RESTORING
+    just_told = typed and now - seconds_of(run["closed_at"]) < TOLD_S
+    return not (run["run_kind"] == "failback" or just_told or _is_mended(status, run))
 
 
 def _supersedes(later: Run, run: Run) -> bool:

@@ -63,6 +63,17 @@ def test_an_incomplete_run_pages_until_its_replicas_are_ready() -> None:
     assert "run-partial" in pages(status), "an old inventory proves nothing"
 
 
+@pytest.mark.parametrize(
+    ("actor", "ago_s", "paged"), [("automation", 5, True), ("ada@desk", 5, False), ("ada@desk", 90, True)]
+)
+def test_a_persons_incomplete_run_pages_only_once_the_clusters_were_read_again(
+    actor: str, ago_s: int, paged: bool
+) -> None:
+    status = run(lose(healthy_fleet()), "partial")
+    status["runs"][0].update(actor=actor, closed_at=at(ago_s))
+    assert ("run-partial" in pages(status)) == paged
+
+
 def test_an_incomplete_failback_is_forgotten_once_another_has_brought_the_rest_home() -> None:
     status = run(healthy_fleet(), "partial", kind="failback")
     status["runs"][0]["applications"] = ["ledger"]
