@@ -133,6 +133,8 @@ def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) ->
         stands = state is None or (one.found is None and state.autoscaler is not None)
         keeps_one = ref in fleet.residents and state is not None and state.wanted > 0
         absent = not state.exists if state is not None else known is not None and known.resting.missing
+        # A standby cluster's baseline of 0 is known. It stays 0 if the workload is deleted, and restored with our replicas.
+        no_baseline = not one.resting and (known is None or known.resting.missing or known.resting.unread)
         yield RestingReplicas(
             application=application.name,
             workload=ref,
@@ -146,5 +148,5 @@ def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) ->
             derived=item.derived,
             autoscaled=known.resting.autoscaled if stands and known else bool(state and state.autoscaler),
             unread=state is None and (known is None or known.resting.unread),
-            missing=absent and not one.resting and item.workload.released is None,
+            missing=absent and no_baseline and item.workload.released is None,
         )
