@@ -28,7 +28,7 @@ from failover.planner.records.record_changes import Traffic, by_zone, plan_traff
 from failover.planner.service import service
 from failover.planner.steps.builder import WAIT_MARGIN_S, ApplicationSteps, Builder, ids, old_ttl_s
 from failover.planner.target.lost_moves import emptied_by_lost_move
-from failover.planner.targets import broken_there
+from failover.planner.targets import broken_there, cordon_of
 from failover.planner.together.groups import Group, Replicas, groups_of, runs_in_each
 from failover.planner.together.rebalancing import (
     Opening,
@@ -38,6 +38,9 @@ from failover.planner.together.rebalancing import (
     open_preferred,
     within_group,
 )
+
+PASSING = frozenset({"not-healthy", "held-down", "application-down"})
+"""The reasons for taking no replicas that end without a change of the policy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -299,6 +302,8 @@ def _part(
     moved = sum(change.more for change in changes if change.more > 0)
     running = sum(change.state.wanted for change in changes)
     changed = any(change.more for change in changes)
+    if (refusal := _passing_trouble(fleet, application, changes, targets)) is not None:
+        return _left_out(application, refusal)
     traffic = _traffic(fleet, application, changes, targets) if changed else Traffic()
     part = ApplicationPlan(
         application=application.name,
@@ -316,6 +321,33 @@ def _part(
     if traffic.refusal is not None or not changed:
         return ApplicationSteps(plan=part)
     return ApplicationSteps(plan=part, steps=_steps(fleet, application, changes, traffic))
+
+
+def _passing_trouble(
+    fleet: FleetView, application: Application, changes: tuple[Change, ...], targets: Targets
+) -> Refusal | None:
+    """Refuses to take replicas from a cluster that is unwell for the moment, for example one that is held down after it flapped.
+
+    The engine empties every cluster that may take no replicas. A rebalancing changes the baseline, so no failback would refill it.
+    """
+    for cluster in sorted({change.cluster for change in changes if change.more < 0}):
+        cause = targets.get(cluster) or broken_there(fleet, application, cluster)
+        if (
+            cause is None
+            or cause.code not in PASSING
+            or cordon_of(fleet.entries[cluster], fleet.snapshot.cordons)
+        ):
+            continue
+        refusal = Refusal(
+            code="not-serving",
+            sentence=f"{cause.sentence}; rebalancing waits for it. To empty it for good, cordon it first",
+            evidence=cause.evidence,
+            application=application.name,
+            overridable=True,
+        )
+        if not fleet.overridden(refusal):
+            return refusal
+    return None
 
 
 def _row(change: Change) -> Placement:

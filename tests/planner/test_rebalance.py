@@ -1,5 +1,10 @@
 """Moving what runs: only on request, within the budget, added before anything is taken away."""
 
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
 from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
@@ -10,10 +15,12 @@ from failover.model.verdict import VerdictKind
 from tests.planner.fleet import (
     EAST,
     NORTH,
+    WALL,
     WEST,
     World,
     address,
     application,
+    left_out,
     placed,
     ref,
     state,
@@ -93,6 +100,18 @@ def test_what_cannot_be_seen_is_not_moved() -> None:
     assert made.applications[0].left_out is not None
     assert made.applications[0].left_out.code == "not-serving"
     assert made.is_empty
+
+
+@pytest.mark.parametrize(
+    ("kind", "more"),
+    [(VerdictKind.DEGRADED, {}), (VerdictKind.HEALTHY, {"hold_down_until": WALL + timedelta(minutes=5)})],
+)
+def test_a_cluster_that_is_unwell_for_the_moment_is_emptied_only_after_a_cordon(
+    kind: VerdictKind, more: dict[str, Any]
+) -> None:
+    world = World().judge("north", kind, **more)
+    assert (left_out(rebalance(world)), rebalance(world).is_empty) == ("not-serving", True)
+    assert totals(rebalance(world.cordon("north")))["north"] == (6, 0)
 
 
 def test_what_an_autoscaler_sizes_stays() -> None:
