@@ -420,6 +420,24 @@ def test_a_member_that_the_run_does_not_move_away_from_stays() -> None:
     assert code(answer_to((N, S, W), (W,), actor=PERSON, overrides=("serving-member",))) == "permit"
 
 
+@pytest.mark.parametrize(
+    ("run_kind", "baseline", "refused"),
+    [(RunKind.SYNC, 99, False), (RunKind.SYNC, 1, True), (RunKind.FAILBACK, 99, True)],
+)
+def test_only_a_sync_removes_a_cluster_that_stays_far_below_its_baseline(
+    run_kind: RunKind, baseline: int, refused: bool
+) -> None:
+    held = RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=(S, W))
+    plan = plan_with(held, replace(held, values=(S,)), run_kind)
+    parts = tuple(
+        replace(part, placements=tuple(replace(row, own=baseline) for row in part.placements))
+        for part in plan.applications
+    )
+    run = opened(replace(plan, applications=parts), actor=PERSON, all_done_before=ChangeRecordsStep)
+    intent = intent_of(run, ChangeRecordsStep, Seen(records=(held,)))
+    assert (code(grant(intent, run, situation(judgement=ALL_WELL))) == "serving-member") is refused
+
+
 def test_what_is_no_clusters_endpoint_is_neither_added_nor_removed() -> None:
     assert code(answer_to((N, S, W), (S, W, FOREIGN))) == "unknown-endpoint"
     assert code(answer_to((N, S, FOREIGN), (S,))) == "serving-member"

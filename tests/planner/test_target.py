@@ -260,3 +260,20 @@ def test_a_rebalancing_takes_no_replica_from_a_cluster_that_has_too_few_for_its_
     stage = shop(18).set(NORTH, 3).set(WEST, 9)
     edited(stage, rules=(PlacementRule(cluster=EAST, weight=7), *placed(NORTH, WEST))).rebalance(moves=20)
     assert running(stage) == {EAST: 13, NORTH: 3, WEST: 2}
+
+
+@pytest.mark.parametrize(("left", "published"), [(2, {EAST, WEST}), (3, set(THREE))])
+def test_a_cluster_whose_capacity_a_person_has_taken_leaves_the_name_if_its_clients_fail(
+    left: int, published: set[ClusterName]
+) -> None:
+    stage = two_in_a_full_fleet()
+    stage.lose(EAST)
+    blog = (NORTH, stage.apps[1].ref(stage.apps[1].parts[0]))
+    stage.set(NORTH, 7).room[NORTH] = 7 + left
+    stage.fail_back(EAST)
+    stage.sync()
+    assert (stage.wanted[blog], stage.published["blog"]) == (left, published)
+    assert stage.sync().is_empty
+    stage.room[NORTH] = 12
+    stage.sync()
+    assert (stage.wanted[blog], stage.published["blog"], differences(stage)) == (4, set(THREE), [])

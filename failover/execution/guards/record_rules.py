@@ -20,6 +20,7 @@ from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName, Publish
 from failover.planner.databases.writer_steps import leads_to_a_member
+from failover.planner.harm import LEAST_READY
 from failover.planner.intermittent import only_if_carried
 
 CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
@@ -269,6 +270,7 @@ def _may_leave(
 
     Evacuation, steering, drain: its sources. Rebalance, failback, deploy, sync: clusters left without replicas. The last three also:
     the cluster that is being replaced in a name that publishes one. Deploy and sync also: those that do not serve, or are not listed.
+    Sync also: those that have no capacity for a third or more of their baseline replicas.
     """
     kind = run.plan.run_kind
     if kind is not RunKind.REBALANCE and kind not in CONVERGING:
@@ -287,12 +289,23 @@ def _may_leave(
         name.publish is Publish.FIRST
         or name.record_type is RecordType.CNAME
         or _left_without_replicas(entry, application, run)
+        or (kind is RunKind.SYNC and _stays_far_below_baseline(entry, application, run))
     ):
         return True
     own = situation.judgement.of(Subject(cluster=entry.name, application=application.name))
     fails = _gone(entry, situation) or (own is not None and own.kind.no_longer_serves)
     return kind is not RunKind.FAILBACK and (
         entry.name not in name.clusters or fails or _serves_nobody(entry, application, run, situation)
+    )
+
+
+def _stays_far_below_baseline(entry: ClusterEntry, application: Application, run: Run) -> bool:
+    """Whether the plan leaves a workload there with less than two thirds of its baseline replicas."""
+    return any(
+        row.cluster == entry.name and row.own is not None and row.after < LEAST_READY * row.own
+        for part in run.plan.applications
+        if part.application == application.name
+        for row in part.placements
     )
 
 

@@ -27,6 +27,7 @@ class Duty(Enum):
     EMPTY = "runs no replica of"
     UNREADY = "has no ready replica of"
     TORN = "lacks a part of"
+    CROWDED = "has no capacity for enough replicas of"
     AWAY = "was moved away from, and does not serve"
 
     @property

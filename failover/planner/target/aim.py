@@ -2,12 +2,14 @@
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from math import inf
 
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import Duties, Duty, Outlook, duties_of
 from failover.planner.needs import clients_in, need_of
 from failover.planner.target.changes import replicas_after
@@ -115,7 +117,35 @@ def duties_after(
     """The duties of the clusters once they have these targets. None gets new clients with too few replicas for them."""
     outlook = Outlook(replicas=replicas_after(fleet, targets), returning=homes_of(fleet), renewed=renewed)
     duties = duties_of(fleet, application, outlook)
-    return {**duties, **dict.fromkeys(too_small(fleet, application, targets, duties), Duty.EITHER)}
+    duties = {**duties, **dict.fromkeys(too_small(fleet, application, targets, duties), Duty.EITHER)}
+    return duties | dict.fromkeys(_crowded_out(fleet, application, targets, duties), Duty.CROWDED)
+
+
+def _crowded_out(
+    fleet: FleetView, application: Application, targets: Targets, duties: Duties
+) -> set[ClusterName]:
+    """The clusters that a `sync` takes out of the names, because other workloads have taken the capacity that their clients need.
+
+    Suppose that three clusters ran 4 replicas each, and one has capacity for only 1 now. It fails most of its clients, while the
+    other two could serve all. Nothing leaves while a move awaits its failback, which may free the capacity.
+    """
+    short = [one for one in targets.values() if one.no_room and not (one.single or one.others_away)]
+    if not short or fleet.request.run_kind is not RunKind.SYNC or fleet.snapshot.away:
+        return set()
+    reached = reached_by(fleet, application, duties)
+    crowded = {
+        name
+        for target in short
+        for name in service_of(fleet, application, target, reached).starved().keys() & target.no_room.keys()
+        if target.goal[name] < LEAST_READY * target.replicas.at(name).resting
+        if target.goal[name] < fleet.snapshot.usual.get((application.name, target.ref), {}).get(name, inf)
+    }
+    if not crowded or reached <= crowded:
+        return set()
+    others = (
+        service_of(fleet, application, one, reached - crowded) for one in targets.values() if not one.single
+    )
+    return crowded if all(one.served == 1 and one.keeps(application.floor) for one in others) else set()
 
 
 def too_small(
