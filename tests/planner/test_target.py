@@ -277,3 +277,12 @@ def test_a_cluster_whose_capacity_a_person_has_taken_leaves_the_name_if_its_clie
     stage.room[NORTH] = 12
     stage.sync()
     assert (stage.wanted[blog], stage.published["blog"], differences(stage)) == (4, set(THREE), [])
+
+
+def test_a_single_writer_that_was_scaled_while_it_was_away_stays_in_its_original_cluster() -> None:
+    stage = Stage([App((Part("books", writer=True),), publish=None)]).start()
+    ((home, _),) = running(stage).items()
+    stage.drain(home)
+    ((substitute, _),) = running(stage).items()
+    stage.set(substitute, 2).fail_back(home)
+    assert (running(stage), differences(stage)) == ({home: 1}, [])

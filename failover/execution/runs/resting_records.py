@@ -13,10 +13,11 @@ from failover.execution.runs.reservations import changed_applications
 from failover.model.changes import EffectResult, ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import Run, StepProgress, StepState
+from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.replica_owner import CACHE_LAG_MAX, LastWrite, Owner, SeenNumber, owner_of
 from failover.model.resting import OUTSIDE, FormerLimits, RestingRecord, RestingRecords, RestingReplicas
-from failover.model.steps import ScaleField, ScaleStep
+from failover.model.steps import Phase, ScaleField, ScaleStep
 
 Records = dict[WorkloadRef, dict[ClusterName, RestingRecord]]
 Event = tuple[datetime, Run, ScaleStep | None]
@@ -197,7 +198,15 @@ def _with_replicas(
     owner = owner_of(seen, known.set_to, earlier, drained_from=drained_from)
     # A write that collides with ours, and goes a part of the same way, does not say how many replicas the cluster should keep.
     on_the_way = progress.collided and step.before < seen.number <= step.after
-    if owner is Owner.PERSON and seen.number and not (known.resting.autoscaled or on_the_way):
+    # The single writer is leaving this cluster for its original one, whatever number it had here.
+    writer_leaves = (
+        run.plan.run_kind is RunKind.FAILBACK and step.phase is Phase.CAPACITY and step.after < step.before
+    )
+    if (
+        owner is Owner.PERSON
+        and seen.number
+        and not (known.resting.autoscaled or on_the_way or writer_leaves)
+    ):
         known = replace(known, resting=replace(known.resting, replicas=seen.number), set_to=seen.number)
     if not landed:
         known = replace(known, set_to=step.after) if _was_outrun(run, step) else known

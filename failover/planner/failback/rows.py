@@ -12,8 +12,12 @@ from failover.planner.target.writers import runs_elsewhere, writer_homes
 
 
 def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
-    """One row for each cluster that has the workload."""
+    """One row for each cluster that has the workload.
+
+    A single writer keeps no baseline in a cluster where its failback stops it. Otherwise `status` would offer to move it back there.
+    """
     changes = {one.cluster: one for one in changes_of(fleet, target)}
+    stopped = runs_elsewhere(fleet, target)[0] if target.single else ()
     for cluster in sorted(rule.cluster for rule in target.workload.placement):
         state, resting = fleet.state(cluster, target.ref), target.replicas.at(cluster).resting
         if state is None:
@@ -36,7 +40,7 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
             after=after,
             ready=min(state.ready, state.wanted),
             reason=reason,
-            own=resting if known else None,
+            own=(0 if cluster in stopped else resting) if known else None,
         )
 
 
