@@ -170,7 +170,9 @@ def _is_explained(
     codes |= CANNOT_CHANGE if _changes_are_hindered(world) else frozenset()
     cordoned = any(one["cordoned"] for one in status["vantages"])  # a person's order, like a pause
     codes |= (
-        CANNOT_JUDGE if _votes_are_hindered(world) or _lost_its_quorum(world) or cordoned else frozenset()
+        CANNOT_JUDGE
+        if _votes_are_hindered(world) or _lost_its_quorum(world, lost) or cordoned
+        else frozenset()
     )
     regions = {world.region_of(name) for name in lost}
     refused_whole = any(not one["application"] and one.get("about") in regions for one in status["refusals"])
@@ -184,9 +186,15 @@ def _is_explained(
     )
 
 
-def _lost_its_quorum(world: SimulatedWorld) -> bool:
-    """Whether so many vantages have died with their regions that the others can confirm nothing."""
-    return sum(not world.is_cut_off(one) for one in world.vantages.values()) < world.policy.fleet.quorum
+def _lost_its_quorum(world: SimulatedWorld, lost: Sequence[ClusterName]) -> bool:
+    """Whether so many vantages have died with their regions that the others cannot confirm one of the losses.
+
+    A vantage has no vote on the data plane of its own region.
+    """
+    alive = [one for one in world.vantages.values() if not world.is_cut_off(one)]
+    return any(
+        sum(one.region != world.region_of(name) for one in alive) < world.policy.fleet.quorum for name in lost
+    )
 
 
 def _warnings(world: SimulatedWorld, status: Status, codes: Collection[str]) -> list[Condition]:
