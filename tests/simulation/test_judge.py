@@ -119,6 +119,22 @@ AUTOSCALED = running(Replicas(4, (2, 5)), Replicas(4, (2, 5)))
 UNEVEN = running(Replicas(5), Replicas(3))
 
 
+def standby(web: int, cart: int) -> Ending:
+    """A person has started 2 replicas of `web` in the empty cluster b. `cart` stays together with `web`."""
+
+    def fleet(**in_b: int) -> Fleet:
+        return replace(
+            FLEET, replicas={name: {"a": Replicas(4), "b": Replicas(one)} for name, one in in_b.items()}
+        )
+
+    return Ending(
+        first=fleet(web=0, cart=0),
+        last=fleet(web=web, cart=cart),
+        set_by_others=frozenset({("web", "b", 2)}),
+        together=frozenset({"web", "cart"}),
+    )
+
+
 @pytest.mark.parametrize(
     ("ending", "expected"),
     [
@@ -126,6 +142,10 @@ UNEVEN = running(Replicas(5), Replicas(3))
         (Ending(first=FLEET, last=running(Replicas(4), Replicas(5))), DIFFERS),
         (Ending(first=FLEET, last=running(Replicas(4), Replicas(5)), set_by_others=frozenset({("web", "b", 5)})), []),
         (Ending(first=FLEET, last=running(Replicas(4), Replicas(6)), set_by_others=frozenset({("web", "b", 5)})), DIFFERS),
+        (standby(web=2, cart=1), []),
+        (standby(web=2, cart=2), DIFFERS),
+        (standby(web=0, cart=1), DIFFERS),
+        (replace(standby(web=2, cart=1), together=frozenset()), DIFFERS),
         (Ending(first=FLEET, last=UNEVEN), DIFFERS),
         (Ending(first=FLEET, last=UNEVEN, divided_anew=frozenset({"web"})), []),
         (Ending(first=AUTOSCALED, last=running(Replicas(5, (2, 5)), Replicas(3, (2, 5)))), []),

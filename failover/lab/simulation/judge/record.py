@@ -115,6 +115,7 @@ class Ending:
     * `set_by_others`: (workload, cluster, number) of each change by a person or another tool.
     * `divided_anew`: workloads whose first division is no longer the intended one. Only their total is compared.
     * `unlisted`: (application, cluster) that people have taken out of a DNS name.
+    * `together`: workloads of which a cluster must run all or none.
     * `lost_writes`: how many acknowledged writes the database's writer lacks.
     """
 
@@ -123,6 +124,7 @@ class Ending:
     set_by_others: frozenset[tuple[str, str, int]] = frozenset()
     divided_anew: frozenset[str] = frozenset()
     unlisted: frozenset[tuple[str, str]] = frozenset()
+    together: frozenset[str] = frozenset()
     lost_writes: int = 0
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from failover.lab.simulation.findings import Harm, Violation
 
-from .record import Ending, Failures, Record, Second
+from .record import Ending, Failures, Record, Replicas, Second
 
 FAILING = 0.05
 """Clients fail from this share of an application's requests."""
@@ -174,6 +174,10 @@ def _other_replicas(ending: Ending) -> Iterator[str]:
         before = {name: one.wanted for name, one in first.items()}
         after = {name: last[name].wanted if name in last else 0 for name in first}
         theirs = {name for name in first if (workload, name, after[name]) in ending.set_by_others}
+        if workload in ending.together:
+            theirs |= {
+                name for name in _opened_by_others(ending) if (before.get(name), after.get(name)) == (0, 1)
+            }
         if any(one.limits for one in first.values()):  # the number is the autoscaler's
             limits = {name: one.limits for name, one in last.items() if one.limits != first[name].limits}
             if limits:
@@ -186,6 +190,16 @@ def _other_replicas(ending: Ending) -> Iterator[str]:
             same = all(before[name] == after[name] for name in first.keys() - theirs)
         if not same:
             yield f"{workload} ends as {after}, and began as {before}"
+
+
+def _opened_by_others(ending: Ending) -> set[str]:
+    """The clusters in which a person's number of one part stands. The other parts need a replica there, or its clients fail."""
+    return {
+        name
+        for workload, name, number in ending.set_by_others
+        if number and workload in ending.together
+        if ending.last.replicas.get(workload, {}).get(name, Replicas(0)).wanted == number
+    }
 
 
 def _other_names(ending: Ending) -> Iterator[str]:

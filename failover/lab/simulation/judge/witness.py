@@ -215,5 +215,11 @@ class Witness:
             set_by_others=set_by_others,
             divided_anew=frozenset(divided_anew),
             unlisted=frozenset((str(one), str(name)) for one, name in (*world.unnamed, *world.unplaced)),
+            together=frozenset(
+                one.ref.name
+                for item in world.full_policy.applications
+                if item.together
+                for one in item.workloads
+            ),
             lost_writes=lost_writes,
         )
