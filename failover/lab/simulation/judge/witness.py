@@ -45,6 +45,7 @@ class Witness:
         self._zone_versions = deque([world.zones[ZONE].current], maxlen=2)
         self._first: Fleet | None = None
         self._rebalanced = False
+        self._moved_for_balance: set[str] = set()
 
     def begin(self) -> None:
         """Take a note now and in every second to come."""
@@ -140,6 +141,10 @@ class Witness:
         world, run = self._world, self._runs.of_intent(event.intent)
         if event.kind == "object" and event.seen is None:
             return  # a creation removes no replica: others have, since the last note
+        if event.kind == "scale" and run is not None and run.plan.run_kind is RunKind.REBALANCE:
+            self._moved_for_balance |= {name for name, _, _ in self._set_by_others()} & {
+                event.workload.split("/")[-1]
+            }
         for name, known in self._endpoints.items():
             now = truth.endpoints_of(world, name, truth.demand_of(world, name))
             shares = earlier_shares = truth.shares_of(world, name, [self._zone_versions[-1]])
@@ -190,17 +195,20 @@ class Witness:
             await follow_status(world, lambda: True)
             await world.clock.sleep(RETRY_S)
 
-    def _ending(self) -> Ending:
-        world, first, last = self._world, self._first, truth.fleet_of(self._world)
-        assert first is not None
-        set_by_others = frozenset(
+    def _set_by_others(self) -> frozenset[tuple[str, str, int]]:
+        return frozenset(
             (ref.name, str(name), number)
-            for name, cluster in world.clusters.items()
+            for name, cluster in self._world.clusters.items()
             for _, ref, number, manager in cluster.scaled_by
             if not manager.startswith(("failover", MANAGER))
         )
-        # A weighted fleet begins with even replicas. A rebalancing divides a person's numbers anew.
-        divided_anew = {name for name, _, _ in set_by_others if self._rebalanced}
+
+    def _ending(self) -> Ending:
+        world, first, last = self._world, self._first, truth.fleet_of(self._world)
+        assert first is not None
+        set_by_others = self._set_by_others()
+        # A weighted fleet begins with even replicas. A rebalancing divides a person's numbers anew, also a scheduled one.
+        divided_anew = {name for name, _, _ in set_by_others if self._rebalanced} | self._moved_for_balance
         divided_anew |= first.replicas.keys() - {BATCH.name, BOOKS.name} if world.trait == WEIGHTED else set()
         lost_writes = 0
         if (database := world.database) is not None:
