@@ -33,6 +33,10 @@ RETRY_S, PATIENCE_S = 40.0, 400.0
 """A receiver that has refused a message is offered it again after five minutes."""
 
 
+def _runs_pods(item: object) -> bool:
+    return isinstance(item, dict) and "template" in (item.get("spec") or {})
+
+
 class Witness:
     """Call `begin` once the fleet is healthy, pass it every event, and call `wait_for_the_end` after the last fault."""
 
@@ -139,8 +143,8 @@ class Witness:
     def _note_change(self, event: trace.Applied) -> None:
         """Compare the failures with and without this one change, as if resolvers followed at once."""
         world, run = self._world, self._runs.of_intent(event.intent)
-        if event.kind == "object" and event.seen is None:
-            return  # a creation removes no replica: others have, since the last note
+        if event.kind == "object" and not any(map(_runs_pods, (event.seen, *event.deleted))):
+            return  # a creation, or a ConfigMap, removes no replica: others have, since the last note
         if event.kind == "scale" and run is not None and run.plan.run_kind is RunKind.REBALANCE:
             self._moved_for_balance |= {name for name, _, _ in self._set_by_others()} & {
                 event.workload.split("/")[-1]
