@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
@@ -9,12 +10,14 @@ from failover.model.objects import Release
 from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
 from failover.model.text import some
 from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
 from failover.planner.losses import Loss, PlacementRequest, Targets, candidates, is_single_writer
-from failover.planner.needs import clients_in
+from failover.planner.needs import clients_in, need_of
 from failover.planner.objects.residents import companions, is_resident
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
+from failover.planner.service import service
 from failover.planner.target.division import divided
 from failover.planner.target.resting import resting_of
 from failover.planner.together.groups import (
@@ -361,7 +364,27 @@ def _settled(
         capped = {name: min(item.after[name], item.written or 0) for name in open_to}
         return replace(item, after={**item.after, **capped})
     item = _without_idle_surplus(fleet, application, item, open_to, least=least)
-    return replace(item, after=_less(item, open_to, _off_rest(fleet, application, item), least=least))
+    resting = _off_rest(fleet, application, item)
+    if for_clients := _for_clients(fleet, application, item):
+        kept = {
+            rule.cluster: max(
+                rule.min_replicas, resting.get(rule.cluster, 0), for_clients.get(rule.cluster, 0)
+            )
+            for rule in item.workload.placement
+        }
+        item = replace(item, after=_less(item, open_to, kept, least=least))
+    return replace(item, after=_less(item, open_to, resting, least=least))
+
+
+def _for_clients(fleet: FleetView, application: Application, item: Division) -> dict[ClusterName, int]:
+    """During a move, the replicas that each cluster needs at least for its share of the clients. A surplus goes elsewhere first."""
+    if sum(item.after.values()) <= (item.written or 0) or all(
+        rule.cluster in item.after for rule in item.workload.placement
+    ):
+        return {}
+    need = need_of(fleet, application, item.workload, item.written)
+    found = service(clients_in(fleet, application), need, item.after, floor=application.floor)
+    return {name: ceil(LEAST_READY * needed) for name, needed in found.needed.items()}
 
 
 def _without_idle_surplus(

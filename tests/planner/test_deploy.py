@@ -19,7 +19,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.steps import ObjectStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.planner.objects.standing import without_settled
-from tests.planner.fleet import NOW, REQUESTS, THREE, World, left_out, ref, state, totals
+from tests.planner.fleet import NOW, REQUESTS, THREE, World, address, left_out, records, ref, state, totals
 
 SHOP = ApplicationName("shop")
 NAMESPACE = ObjectRef(group="", kind="Namespace", namespace="", name="shop")
@@ -238,6 +238,16 @@ def test_without_manifests_there_is_nothing_to_deploy() -> None:
 def test_an_outage_takes_no_part_in_the_count() -> None:
     world = everywhere(3, 3, 3).judge("east", VerdictKind.DOWN)
     assert totals(deploy(world)) == {"north": (3, 4), "west": (3, 5)}
+
+
+def test_during_a_move_the_cluster_with_most_of_the_clients_keeps_the_replicas_that_they_need() -> None:
+    world = everywhere(3, 7, 6).judge("east", VerdictKind.DOWN)
+    shop = world.applications[0]
+    world.applications = [replace(shop, dns=(replace(shop.dns[0], weighted=True),))]
+    world.record_sets = [replace(records(address("north"), address("west")), weights=(90, 10))]
+    served = (replace(wanted(WEB, 9), traits=replace(wanted(WEB).traits, selected=True)),)
+    world.releases = [replace(release(), clusters=dict.fromkeys(THREE, served))]
+    assert totals(deploy(world)) == {"north": (7, 6), "west": (6, 3)}
 
 
 def test_a_version_proves_itself_where_it_is_already_unless_that_cluster_cannot_be_asked() -> None:
