@@ -25,8 +25,11 @@ def unless_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationS
     if not fleet.snapshot.failing_checks or fleet.request.run_kind not in CHECKED_RUNS:
         return part
     refusal = _refusal(fleet, fleet.policy.application(part.plan.application), part)
-    if refusal is None or fleet.overridden(refusal):
-        return part
+    return part if refusal is None or fleet.overridden(refusal) else refused_part(part, refusal)
+
+
+def refused_part(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
+    """The application's part of the plan without its changes, and with the reason."""
     refused = replace(
         part.plan,
         left_out=refusal,

@@ -21,6 +21,7 @@ from failover.model.verdict import SignalState, Verdict, VerdictKind
 from failover.planner.databases.beside import Standbys, with_writers
 from failover.planner.databases.deciding import AWAY, decide, resting_writer
 from failover.planner.databases.situation import Decision
+from failover.planner.latest_probes import LatestProbes
 from failover.planner.objects.creation import Creations, creations, with_empty_workloads
 from failover.planner.objects.residents import as_empty, companions, is_resident, on_standby
 from failover.planner.target.cluster_replicas import OpenMoves, spare_replicas
@@ -116,6 +117,11 @@ class FleetView:
             return False
         trusted = "not-healthy" in self.request.overrides and not verdict.kind.no_longer_serves
         return verdict.serves or trusted or self.trusted_by_hand(cluster)
+
+    @property
+    def probes(self) -> LatestProbes:
+        snapshot = self.snapshot
+        return LatestProbes(judgement=snapshot.judgement, fleet=self.policy.fleet, now_mono=snapshot.now.mono)
 
     def trusted_by_hand(self, cluster: ClusterName) -> bool:
         """Whether a person's command may use this cluster although it has no endpoint to probe."""

@@ -35,6 +35,7 @@ from failover.planner.preparation import only_additions
 from failover.planner.rebalance import plan_rebalance
 from failover.planner.records.record_changes import clusters_behind
 from failover.planner.relocation import plan_relocation
+from failover.planner.spared_clients import unless_clients_suffer
 from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
@@ -130,8 +131,9 @@ def _with_equal_rows(fleet: FleetView, part: ApplicationSteps) -> ApplicationSte
 
 
 def _completed(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
-    """The part in steps that respect `sharePerStep`, with the objects that they need, unless a failing check refuses it."""
-    return unless_check_fails(fleet, _with_objects(fleet, within_share(fleet, part)))
+    """The part in steps that respect `sharePerStep`, with the objects that they need, unless more clients would fail."""
+    checked = unless_check_fails(fleet, _with_objects(fleet, within_share(fleet, part)))
+    return unless_clients_suffer(fleet, checked)
 
 
 def _with_objects(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:

@@ -51,7 +51,13 @@ def with_needs(
         for one in application.workloads
         if not one.has_single_writer(by_volume=one.ref in single)
     }
-    return replace(reading, clients=clients, needs=needs)
+    last_ready = {
+        (cluster, ref): state.ready
+        for cluster, seen in context.observed.inventories.items()
+        for ref in needs
+        if (state := seen.workload(ref)) is not None
+    }
+    return replace(reading, clients=clients, needs=needs, last_ready=last_ready)
 
 
 def _need(context: Context, application: Application, workload: Workload) -> Need:

@@ -21,6 +21,7 @@ from failover.controller.state.backoff import Retries
 from failover.controller.state.context import Context
 from failover.dnszones.rate_budget import urgently
 from failover.execution.guards.guard_context import NO_READING, ReadinessReading
+from failover.execution.guards.harm_rules import may_harm
 from failover.execution.guards.owned_names import not_ours
 from failover.execution.guards.record_rules import holds_for_floor, needs_ready_replicas
 from failover.execution.guards.rules import refuse
@@ -201,9 +202,10 @@ class RecordSteps:
         if not needs_ready_replicas(run.plan):
             applications = (one for one in self._context.policy.applications if one.name == step.application)
             holds = removes and any(holds_for_floor(run.plan, one) for one in applications)
-            return self._reader.as_last_read(run, step.application) if holds else NO_READING
+            asked = holds or may_harm(run.plan, step.changes, self._context.guard_context())
+            return self._reader.as_last_read(run, step.application) if asked else NO_READING
         if not removes and (not run.plan.sources or run.plan.run_kind is RunKind.FAILBACK):
-            return NO_READING
+            return self._reader.as_last_read(run, step.application)
         return replace(await self._reader.before_removal(run, [step]), good_until=float("inf"))
 
     def _done_before(self, run: Run, step: ChangeRecordsStep, state: ZoneState) -> bool:

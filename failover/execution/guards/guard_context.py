@@ -13,6 +13,7 @@ from failover.model.records import OwnedName
 from failover.model.replication import DatabaseState
 from failover.model.time import Now
 from failover.model.verdict import Judgement
+from failover.planner.latest_probes import LatestProbes
 from failover.planner.records.clients import Clients
 from failover.planner.service import Need
 
@@ -34,6 +35,8 @@ class ReadinessReading:
     """The application's record sets; None if nothing was read."""
     needs: Mapping[WorkloadRef, Need] = field(default_factory=dict)
     """Of its workloads, without single writers."""
+    last_ready: Mapping[tuple[ClusterName, WorkloadRef], int] = field(default_factory=dict)
+    """Ready replicas by the latest inventories, also in the clusters that lose clients."""
 
 
 NO_READING = ReadinessReading({})
@@ -76,6 +79,10 @@ class GuardContext:
     def has_single_writer(self, workload: Workload) -> bool:
         """Whether two replicas of it must never run at once."""
         return workload.has_single_writer(by_volume=workload.ref in self.single_by_volume)
+
+    @property
+    def probes(self) -> LatestProbes:
+        return LatestProbes(judgement=self.judgement, fleet=self.policy.fleet, now_mono=self.now.mono)
 
     def region_of(self, cluster: ClusterName) -> str:
         """Region of a cluster, "" for one that left the policy."""

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from failover.execution.guards.guard_context import GuardContext
+from failover.execution.guards.harm_rules import harm_refusal
 from failover.execution.guards.owned_names import not_ours
 from failover.execution.guards.ready_capacity import capacity_floor_refusal, unproven_refusal
 from failover.execution.guards.rules import refuse
@@ -59,6 +60,7 @@ def record_refusals(
         yield from _names(item, change, application, situation)
         yield from _values(item, application, run, situation)
     yield from _capacity_refusals(change, application, run, situation)
+    yield from harm_refusal(change, application, run, situation)
 
 
 def _writer_name(change: ZoneChange, database: Database, situation: GuardContext) -> Iterator[Refusal]:

@@ -16,6 +16,7 @@ from failover.model.zones import DNSName, Publish
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.switching import away_from_sources, client_shares, shares_sentence
 from failover.planner.targets import last_resorts
+from failover.planner.worse_off import DISTRUSTS_PROBES
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,6 +65,11 @@ def plan_traffic(
         own = fleet.application_verdicts.get((cluster, application.name))
         return own is None or not own.kind.no_longer_serves or takes_traffic(cluster)
 
+    def may_join(cluster: ClusterName) -> bool:
+        """A cluster that has just stopped answering keeps its verdict for some seconds."""
+        doubted = not DISTRUSTS_PROBES.isdisjoint(fleet.request.overrides)
+        return takes_traffic(cluster) and (doubted or fleet.probes.answers(cluster) is not False)
+
     changes: list[tuple[ZoneName, RecordChange]] = []
     served: set[str] = set()
     notes: dict[str, None] = {}
@@ -85,7 +91,7 @@ def plan_traffic(
         before = current_set(fleet, name)
         for value in foreign_values(fleet, name, before):
             notes[f"{name.label} holds {value}, which belongs to no cluster; it stays"] = None
-        after = _passing_first(fleet, application, name, takes_traffic, serves, carry)
+        after = _passing_first(fleet, application, name, may_join, serves, carry)
         if after is None:
             continue
         if not is_ours(fleet, application.name, name):

@@ -1,0 +1,118 @@
+"""No plan changes a DNS name so that more clients fail than before, and clients always leave an address that is down."""
+
+from dataclasses import replace
+
+import pytest
+
+from failover.model.ids import RegionName, VantageName
+from failover.model.observation import Outcome
+from failover.model.plan import Plan, RunKind
+from failover.model.policy import OnShortage, VantageEntry
+from failover.model.verdict import VerdictKind, Vote, VoteView
+from failover.planner.latest_probes import LatestProbes
+from tests.planner.fleet import (
+    EAST,
+    NORTH,
+    NOW,
+    THREE,
+    WEST,
+    World,
+    address,
+    application,
+    dns,
+    left_out,
+    records,
+    ref,
+    state,
+)
+
+VANTAGES = (
+    VantageEntry(name=VantageName("far")),
+    VantageEntry(name=VantageName("near")),
+    VantageEntry(name=VantageName("inside"), region=RegionName("east")),
+)
+OK, REFUSED = Outcome.OK, Outcome.REFUSED
+
+
+def fleet() -> World:
+    return World(applications=[application(on_shortage=OnShortage.PARTIAL)], vantages=VANTAGES)
+
+
+def probed(world: World, cluster: str, kind: VerdictKind, *latest: Outcome, age_s: float = 1.0) -> World:
+    """The cluster has this verdict, and these are the latest results of the vantages, in their order."""
+    votes = tuple(
+        VoteView(
+            vantage=vantage.name,
+            vote=Vote.UNKNOWN,
+            outcome=outcome,
+            measured_mono=NOW.mono - age_s,
+            failures=int(outcome is not OK),
+        )
+        for vantage, outcome in zip(VANTAGES, latest, strict=False)
+    )
+    found = world.judge(cluster, kind).verdicts[cluster]
+    world.verdicts[cluster] = replace(found, data=replace(found.data, votes=votes))
+    return world
+
+
+def published(made: Plan) -> list[str]:
+    (after,) = made.after_records()
+    return [name for name in THREE if address(name) in after.answered]
+
+
+@pytest.mark.parametrize(
+    ("kind", "latest", "age_s", "answers"),
+    [
+        (VerdictKind.DOWN, (OK, OK), 1, True),
+        (VerdictKind.DOWN, (OK, REFUSED), 1, None),
+        (VerdictKind.ISOLATED, (REFUSED, REFUSED, OK), 1, False),
+        (VerdictKind.HEALTHY, (REFUSED, REFUSED), 1, False),
+        (VerdictKind.HEALTHY, (REFUSED,), 1, True),
+        (VerdictKind.PATH_PROBLEM, (OK, REFUSED), 1, None),
+        (VerdictKind.UNKNOWN, (OK,), 1, True),
+        (VerdictKind.UNKNOWN, (OK, OK), 600, None),
+    ],
+)
+def test_recent_probes_from_outside_tell_whether_a_cluster_answers(
+    kind: VerdictKind, latest: tuple[Outcome, ...], age_s: float, answers: bool | None
+) -> None:
+    world = probed(fleet(), EAST, kind, *latest, age_s=age_s)
+    probes = LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono)
+    assert probes.answers(EAST) is answers
+
+
+def test_a_person_does_not_evacuate_a_cluster_that_answers_while_a_dead_one_stays() -> None:
+    world = probed(fleet(), EAST, VerdictKind.UNKNOWN, OK, OK).judge(WEST, VerdictKind.DOWN)
+    refusal = world.plan(RunKind.EVACUATION, EAST, by_person=True).applications[0].left_out
+    assert refusal is not None
+    assert (refusal.code, refusal.evidence) == ("capacity-floor", (WEST,))
+    assert refusal.sentence.startswith("17 % more of the clients of shop.example.test.")
+    made = world.plan(RunKind.EVACUATION, EAST, by_person=True, overrides=("capacity-floor",))
+    assert (published(made), made.overridden) == ([NORTH, WEST], ("capacity-floor",))
+
+
+def test_a_person_does_not_evacuate_a_cluster_that_answers_into_a_full_fleet() -> None:
+    world = probed(fleet(), EAST, VerdictKind.UNKNOWN, OK, OK).hold(EAST, state(ref(), 18))
+    assert published(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == [NORTH, WEST]
+    world.hold(NORTH, state(ref(), 6), room=0).hold(WEST, state(ref(), 6), room=0)
+    assert left_out(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == "capacity-floor"
+
+
+@pytest.mark.parametrize("kind", [VerdictKind.DOWN, VerdictKind.UNKNOWN])
+def test_clients_leave_a_cluster_that_is_not_seen_to_answer_whatever_stays(kind: VerdictKind) -> None:
+    world = fleet().judge(EAST, kind).judge(WEST, VerdictKind.DOWN).hold(NORTH, state(ref(), 1), room=0)
+    assert published(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == [NORTH, WEST]
+
+
+def test_a_sync_keeps_an_unlisted_address_that_serves_while_a_dead_one_stays() -> None:
+    world = World(applications=[application(dns=(dns(clusters=(NORTH, WEST)),), floor=30)])
+    assert published(world.plan(RunKind.SYNC, by_person=True)) == [NORTH, WEST]
+    world.judge(WEST, VerdictKind.DOWN)
+    assert left_out(world.plan(RunKind.SYNC, by_person=True)) == "capacity-floor"
+
+
+def test_a_cluster_that_has_just_stopped_answering_does_not_join_a_name() -> None:
+    world = fleet()
+    world.record_sets = [records(address(EAST), address(NORTH))]
+    assert published(world.lose(EAST)) == [NORTH, WEST]
+    assert published(probed(world, WEST, VerdictKind.HEALTHY, REFUSED, REFUSED).lose(EAST)) == [NORTH]
