@@ -108,7 +108,19 @@ def test_a_sync_keeps_an_unlisted_address_that_serves_while_a_dead_one_stays() -
     world = World(applications=[application(dns=(dns(clusters=(NORTH, WEST)),), floor=30)])
     assert published(world.plan(RunKind.SYNC, by_person=True)) == [NORTH, WEST]
     world.judge(WEST, VerdictKind.DOWN)
-    assert left_out(world.plan(RunKind.SYNC, by_person=True)) == "capacity-floor"
+    made = world.plan(RunKind.SYNC, by_person=True)
+    assert not made.after_records()
+    assert "capacity-floor" in [one.code for one in made.applications[0].held_back]
+
+
+def test_a_sync_keeps_unlisted_addresses_while_the_others_have_too_few_replicas_for_all_clients() -> None:
+    world = World(applications=[application(dns=(dns(clusters=(WEST,)),), floor=60)])
+    made = world.plan(RunKind.SYNC, by_person=True)
+    (refusal,) = made.applications[0].held_back
+    assert (made.steps, refusal.code) == ((), "capacity-floor")
+    assert "6 replicas of deployment/shop/web would get clients that need 18" in refusal.sentence
+    assert published(world.plan(RunKind.SYNC, by_person=True, overrides=("capacity-floor",))) == [WEST]
+    assert published(world.hold(WEST, state(ref(), 24)).plan(RunKind.SYNC, by_person=True)) == [WEST]
 
 
 def test_a_cluster_that_has_just_stopped_answering_does_not_join_a_name() -> None:

@@ -4,6 +4,7 @@ substitutes shrink. A `sync` is a failback without sources: it closes no move.
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
+from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
@@ -18,16 +19,19 @@ from failover.planner.intended.versions import Renewal, plan_renewal
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.records.ramp import Ramp, plan_ramp
-from failover.planner.service import service
+from failover.planner.service import service, while_draining
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.target.aim import Growth, duties_after, grown, reached_by, shrunk, too_small
 from failover.planner.target.changes import Change, changes_of, replicas_after
 from failover.planner.target.room import Room
 from failover.planner.target.shares import hold_autoscalers
-from failover.planner.target.target import Targets
+from failover.planner.target.target import Target, Targets
 from failover.planner.target.writers import runs_elsewhere, writer_homes
 from failover.planner.together.groups import published_in
 from failover.planner.volumes import has_local_data, warning_of
+
+OVERLOAD_MAX = Fraction(5, 100)
+"""A cluster that the policy no longer lists stays in the names if this share of the clients would find too few replicas."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -175,27 +179,37 @@ def _below_floor(fleet: FleetView, application: Application, targets: Targets, r
         for name in leaving
         if fleet.credited(name) and all(name not in one.clusters for one in application.dns)
     )
-    clients = clients_in(fleet, application).after(ramp.net)
     for target in (one for one in targets.values() if serving and not one.single):
-        need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
-        found = service(
-            clients,
-            replace(need, demand=min(need.demand, target.replicas.total)),
-            target.goal,
-            floor=application.floor,
-        )
-        if not found.keeps(application.floor):
+        if why := _not_carried(fleet, application, target, ramp, serving):
             refusal = Refusal(
                 code="capacity-floor",
-                sentence=(
-                    f"{some(serving)} stays in the names: without it, clients would reach {found.capacity} of {found.demand} "
-                    f"replicas of {target.ref}, below the floor of {application.floor} %"
-                ),
+                sentence=f"{some(serving)} stays in the names: without it, {why}",
                 application=application.name,
                 overridable=True,
             )
             return None if fleet.overridden(refusal) else refusal
     return None
+
+
+def _not_carried(
+    fleet: FleetView, application: Application, target: Target, ramp: Ramp, leaving: Collection[ClusterName]
+) -> str:
+    """Why the other clusters cannot carry the clients of those that leave the names; "" if they can."""
+    now, floor = clients_in(fleet, application), application.floor
+    need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
+    need = replace(need, demand=min(need.demand, target.replicas.total))
+    found = service(now.after(ramp.net), need, target.goal, floor=floor)
+    if not found.keeps(floor):
+        return f"clients would reach {found.capacity} of {found.demand} replicas of {target.ref}, below the floor of {floor} %"
+    # The floor asks for no more replicas than the others ever ran, but they get all the clients.
+    need = while_draining(now, need, leaving)
+    ready = {
+        name: state.ready for name in target.goal if (state := fleet.state(name, target.ref)) is not None
+    }
+    after = service(now.after(ramp.net), need, target.goal, floor=floor)
+    if service(now, need, ready, floor=floor).served - after.served < OVERLOAD_MAX:
+        return ""
+    return f"{after.capacity} replicas of {target.ref} would get clients that need {sum(after.needed.values())}; add replicas first"
 
 
 def emptied(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:
