@@ -286,3 +286,20 @@ def test_a_single_writer_that_was_scaled_while_it_was_away_stays_in_its_original
     ((substitute, _),) = running(stage).items()
     stage.set(substitute, 2).fail_back(home)
     assert (running(stage), differences(stage)) == ({home: 1}, [])
+
+
+@pytest.mark.parametrize(("clusters", "in_west"), [(THREE, 4), ((EAST, WEST), 8)])
+def test_the_failback_of_an_unlisted_cluster_keeps_the_replicas_that_its_clients_need(
+    clusters: tuple[ClusterName, ...], in_west: int
+) -> None:
+    stage = shop(4 * len(clusters), clusters)
+    stage.lose(EAST)
+    stage.kinds.clear()
+    (listed,) = stage.policy.applications
+    unlisted = replace(listed, dns=(replace(listed.dns[0], clusters=clusters[1:]),))
+    usual = {(listed.name, listed.workloads[0].ref): dict.fromkeys(clusters, 4)}
+    request = stage.request(RunKind.FAILBACK, EAST, by_person=True)
+    stage.carry_out(
+        plan(replace(stage.snapshot, usual=usual), replace(stage.policy, applications=(unlisted,)), request)
+    )
+    assert running(stage)[WEST] == in_west

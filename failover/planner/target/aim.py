@@ -15,7 +15,7 @@ from failover.planner.needs import clients_in, need_of
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.room import Room
-from failover.planner.target.shares import follow_clients, service_of
+from failover.planner.target.shares import follow_clients, service_of, unlisted_but_needed
 from failover.planner.target.target import Targets, as_it_runs, give_back, homes_of, return_to_rest
 from failover.planner.target.whole import complete, keep_whole
 from failover.planner.target.writers import bring_writers_home
@@ -102,8 +102,9 @@ def shrunk(
         for name, goal in one.goal.items()
     ):
         return targets
-    idle = clients_in(fleet, application).expecting.difference(reached)
+    expecting = clients_in(fleet, application).expecting
     for target in targets.values():
+        idle = (expecting | unlisted_but_needed(fleet, application, target)).difference(reached)
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
             follows = idle and need_of(fleet, application, target.workload).follows_names
             give_back(fleet, application, target, idle if follows else (), making_room)

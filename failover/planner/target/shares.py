@@ -8,6 +8,7 @@ from math import ceil
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
 from failover.planner.losses import candidates
 from failover.planner.needs import clients_in, need_of
 from failover.planner.service import Service, service_at
@@ -28,6 +29,23 @@ def service_of(
     return service_at(
         clients, need, ready, clients.resting_shares(present, beside=reached), floor=application.floor
     )
+
+
+def unlisted_but_needed(fleet: FleetView, application: Application, target: Target) -> frozenset[ClusterName]:
+    """The clusters that served clients before the policy took them out of the names, if the others cannot carry those clients.
+
+    The replacement replicas for such a cluster stay after its failback, because no client returns to it.
+    """
+    clients, usual = (
+        clients_in(fleet, application),
+        fleet.snapshot.usual.get((application.name, target.ref), {}),
+    )
+    if not clients.known or not (
+        unlisted := frozenset(usual) - clients.listed - published_in(fleet, application)
+    ):
+        return frozenset()
+    listed = sum(count for name, count in target.replicas.resting.items() if name in clients.listed)
+    return unlisted if listed < LEAST_READY * min(sum(usual.values()), target.replicas.total) else frozenset()
 
 
 def follow_clients(
