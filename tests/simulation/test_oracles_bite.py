@@ -171,6 +171,12 @@ HALVES = (
     ("forgets-pushes", "I29", "is not in force", 34),
 )
 """Invariants that break in several ways: mutant, invariant, the words in which the oracle must catch it, and the first seed."""
+CAUGHT_BY_THE_JUDGE = (
+    ("silence-is-a-fence", "second-writer", 9_000_003),
+    ("skips-the-last-position", "lost-write", 9_000_015),
+    ("outbox-in-memory", "endless-page", 13),
+)
+"""Rules of the judge whose invariant also has an oracle, which would hide a rule that never bites: mutant, rule and first seed."""
 PLAYED: dict[tuple[str, int], list[str]] = {(name, seed): [] for name, _, seed in CAUGHT}
 for _name, _invariant, _seed in CAUGHT:
     PLAYED[_name, _seed].append(_invariant)
@@ -238,6 +244,17 @@ def test_both_halves_of_an_invariant_bite(name: str, invariant: str, words: str,
     with mutant.alive():
         assert any(
             item.invariant == invariant and words in item.sentence
+            for seed in range(first, first + PATIENCE)
+            for item in play(seed, schedule_of(seed, only=mutant.faults)).violations
+        )
+
+
+@pytest.mark.parametrize(("name", "rule", "first"), CAUGHT_BY_THE_JUDGE)
+def test_a_rule_of_the_judge_bites_in_a_played_fleet(name: str, rule: str, first: int) -> None:
+    (mutant,) = (one for one in MUTANTS if one.name == name)
+    with mutant.alive():
+        assert any(
+            item.check == rule
             for seed in range(first, first + PATIENCE)
             for item in play(seed, schedule_of(seed, only=mutant.faults)).violations
         )
