@@ -3,8 +3,9 @@
 from dataclasses import dataclass
 
 from failover.model.ids import ClusterName, Subject
+from failover.model.observation import Outcome
 from failover.model.policy import Application, Fleet
-from failover.model.verdict import Judgement, Verdict
+from failover.model.verdict import Judgement, Verdict, VoteView
 
 FAILED_PROBES_MIN = 2
 """A single failed probe may be a lost packet."""
@@ -27,23 +28,34 @@ class LatestProbes:
         own = self.judgement.of(Subject(cluster=cluster, application=application.name))
         return self.answers(cluster) is True and self._answers(own) is not False
 
+    def has_just_failed(self, cluster: ClusterName) -> bool:
+        """Whether the newest probe of the cluster has failed. The next one tells an outage from a lost packet."""
+        latest = self._latest(self.judgement.of_cluster(cluster))
+        return bool(latest) and latest[-1].outcome is not Outcome.OK
+
     def _answers(self, verdict: Verdict | None) -> bool | None:
-        region = self.fleet.region_of.get(verdict.subject.cluster) if verdict is not None else None
-        if verdict is None or region is None:
+        if verdict is None:
             return None
-        outside = {vantage.name for vantage in self.fleet.outside_vantages(region)}
-        since = self.now_mono - self.fleet.timing.evidence_max_age_s
-        latest = [
-            (view.outcome.is_success, view.failures)
-            for view in verdict.data.votes
-            if view.vantage in outside and view.outcome is not None
-            if view.measured_mono is not None and view.measured_mono >= since
-        ]
-        passed = [success for success, _ in latest]
+        latest = self._latest(verdict)
+        passed = [view.outcome is Outcome.OK for view in latest]
         if passed and all(passed):
             return True
-        if not any(passed) and sum(failures for _, failures in latest) >= FAILED_PROBES_MIN:
+        if not any(passed) and sum(view.failures for view in latest) >= FAILED_PROBES_MIN:
             return False
         if verdict.kind.no_longer_serves:
             return None if any(passed) else False
         return True if verdict.serves else None
+
+    def _latest(self, verdict: Verdict | None) -> list[VoteView]:
+        """The recent results of the vantages outside, the newest last."""
+        region = self.fleet.region_of.get(verdict.subject.cluster) if verdict is not None else None
+        if verdict is None or region is None:
+            return []
+        outside = {vantage.name for vantage in self.fleet.outside_vantages(region)}
+        since = self.now_mono - self.fleet.timing.evidence_max_age_s
+        recent = (
+            view
+            for view in verdict.data.votes
+            if view.vantage in outside and view.measured_mono is not None and view.measured_mono >= since
+        )
+        return sorted(recent, key=lambda view: (view.measured_mono, view.outcome is Outcome.OK))

@@ -33,6 +33,7 @@ class Comparison:
 
     `ready`: the replicas now. `ready_after`: once the names have changed. `overrides`: the rules that a person has named.
     `after_loss`: too few replicas count as well. A planned move has its own rule for them, which allows the baseline replicas.
+    `can_wait`: the question is asked again in a moment, so a single failed probe of a cluster that gains clients is enough.
     """
 
     application: Application
@@ -42,6 +43,7 @@ class Comparison:
     ready: Ready
     ready_after: Ready
     after_loss: bool
+    can_wait: bool = False
     overrides: Collection[str] = ()
 
     def refusal(self, changes: Iterable[tuple[ZoneName, RecordChange]]) -> Refusal | None:
@@ -68,8 +70,7 @@ class Comparison:
         resting = next((need.resting for need in self.needs.values()), {})
         had, gets = before.shares(resting), after.shares(resting)
         gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
-        trusted = DISTRUSTS_PROBES.isdisjoint(self.overrides)
-        down = sorted(name for name in gaining if trusted and self.probes.answers(name) is False)
+        down = sorted(filter(self._fails, gaining))
         serving = {name for name in had.keys() - gaining if self._serves(name)} | gaining.difference(down)
         carried_before, carried = self._carried(before, self.ready), self._carried(after, self.ready_after)
         served_before = sum(had.get(name, 0) * carried_before.get(name, 1) for name in serving)
@@ -90,6 +91,13 @@ class Comparison:
             evidence=(*down, *short),
             application=self.application.name,
             overridable=True,
+        )
+
+    def _fails(self, cluster: ClusterName) -> bool:
+        if not DISTRUSTS_PROBES.isdisjoint(self.overrides):
+            return False
+        return self.probes.answers(cluster) is False or (
+            self.can_wait and self.probes.has_just_failed(cluster)
         )
 
     def _serves(self, cluster: ClusterName) -> bool:

@@ -8,14 +8,19 @@ from failover.model.ids import RegionName, VantageName
 from failover.model.observation import Outcome
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage, VantageEntry
+from failover.model.records import RecordChange
 from failover.model.verdict import VerdictKind, Vote, VoteView
+from failover.planner.fleet_view import published_values
 from failover.planner.latest_probes import LatestProbes
+from failover.planner.records.clients import clients_of
+from failover.planner.worse_off import Comparison
 from tests.planner.fleet import (
     EAST,
     NORTH,
     NOW,
     THREE,
     WEST,
+    ZONE,
     World,
     address,
     application,
@@ -128,3 +133,24 @@ def test_a_cluster_that_has_just_stopped_answering_does_not_join_a_name() -> Non
     world.record_sets = [records(address(EAST), address(NORTH))]
     assert published(world.lose(EAST)) == [NORTH, WEST]
     assert published(probed(world, WEST, VerdictKind.HEALTHY, REFUSED, REFUSED).lose(EAST)) == [NORTH]
+
+
+@pytest.mark.parametrize("can_wait", [True, False])
+def test_a_run_waits_for_the_next_probe_of_a_gaining_cluster_whose_newest_one_has_failed(
+    can_wait: bool,
+) -> None:
+    world = probed(fleet(), WEST, VerdictKind.HEALTHY, REFUSED)
+    (shop,), values = world.applications, published_values(world.entries)
+    (before,) = world.record_sets
+    comparison = Comparison(
+        application=shop,
+        clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE),
+        needs={},
+        probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
+        ready={},
+        ready_after={},
+        after_loss=True,
+        can_wait=can_wait,
+    )
+    change = RecordChange(before=before, after=records(address(NORTH), address(WEST)))
+    assert (comparison.refusal([(ZONE, change)]) is not None) is can_wait

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
+from failover.model.ids import ClusterName
 from failover.model.journal import Run
 from failover.model.plan import Plan
 from failover.model.policy import Application
@@ -34,8 +35,7 @@ def harm_refusal(
 ) -> Iterator[Refusal]:
     """A refusal if clearly more clients would fail. A move away from clusters that fail now and then has a floor of its own.
 
-    The step waits, because replicas get ready and a source may fail again. Automation instead plans anew once the source
-    serves: its run would keep the application from the answer to another loss.
+    The step usually waits, because replicas get ready, and the next probe may have another result.
     """
     plan, reading = run.plan, situation.readiness
     if reading.clients is None or plan.intermittent:
@@ -48,14 +48,30 @@ def harm_refusal(
         ready=reading.last_ready,
         ready_after=reading.last_ready,
         after_loss=plan.run_kind.answers_loss,
+        can_wait=True,
         overrides=plan.overrides,
     ).refusal((change.zone, item) for item in change.changes)
     if refusal is None:
         return
-    verdicts = (situation.judgement.of_cluster(name) for name in plan.sources)
-    returned = any(
-        one and one.serves and situation.probes.serves(one.subject.cluster, application) for one in verdicts
-    )
-    stale = returned and run.actor == AUTOMATION and plan.run_kind.answers_loss
+    stale = "capacity-floor" not in plan.overrides and _is_out_of_date(refusal, application, run, situation)
     code = "stale-plan" if stale else refusal.code
     yield refuse(code, refusal.sentence, *refusal.evidence, application=application.name)
+
+
+def _is_out_of_date(refusal: Refusal, application: Application, run: Run, situation: GuardContext) -> bool:
+    """Whether the answer to a loss ends instead of waiting: its run would keep the application from the answer to another loss.
+
+    That is so once a cluster that would gain clients is down, or the source of an automatic run serves again.
+    """
+    if not run.plan.run_kind.answers_loss:
+        return False
+    verdict_of = situation.judgement.of_cluster
+    gaining = (verdict_of(ClusterName(name)) for name in refusal.evidence)
+    if any(verdict is not None and verdict.kind.no_longer_serves for verdict in gaining):
+        return True
+    return run.actor == AUTOMATION and any(
+        (verdict := verdict_of(name)) is not None
+        and verdict.serves
+        and situation.probes.serves(name, application)
+        for name in run.plan.sources
+    )
