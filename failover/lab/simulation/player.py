@@ -39,6 +39,7 @@ from .simulated_operators import (
     rebalance_after_manual_scaling,
     stop_spare_controllers,
 )
+from .timely_conditions import evaluate_in_time
 from .vantages import STEP_S
 from .waiting import QUIET_PHASE_S, end_of_freezes, end_of_open_runs, wait_until_healthy, wait_until_settled
 from .world import SimulatedWorld
@@ -327,6 +328,7 @@ async def _play_phases(
             STEP_S
         )  # the controller reads its policy before vantages ask for their probes
     world.start_vantages()
+    world.background_tasks.append(asyncio.ensure_future(evaluate_in_time(world)))
     if world.is_autoscaled(API):
         world.background_tasks.append(asyncio.ensure_future(autoscale(world)))
     await wait_until_healthy(world)

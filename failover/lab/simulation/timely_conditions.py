@@ -1,0 +1,34 @@
+"""Makes simulated controllers evaluate their conditions at the moments that decide whether a page is needless or late.
+
+A shipped controller evaluates every 2 s. To save CPU, a simulated one does so every 15 s. That alone would make each page last
+for 15 s, and a page that waits for a minute up to 15 s late.
+"""
+
+from failover.controller.pace import Pace
+from failover.health.checks.series import LASTING_S
+from failover.lab.simulation.world import SimulatedWorld
+from failover.status.condition import Severity
+
+SHIPPED_S = Pace().conditions_every_s
+SECOND_LOOK_S = 10.0
+
+
+async def evaluate_in_time(world: SimulatedWorld) -> None:
+    """Evaluates ten seconds after a page has begun, and when a warning about failing clients is due to become one."""
+    first_seen: dict[tuple[int, tuple[str, str], Severity], float] = {}
+    while True:
+        await world.clock.sleep(SHIPPED_S)
+        before, first_seen = first_seen, {}
+        for number, process in enumerate(world.processes):
+            if process.controller is None or not process.alive or not process.clock.running.is_set():
+                continue
+            watch, is_due = process.controller.conditions, False
+            for one in watch.conditions.values():
+                key = (number, one.key, one.severity)
+                age_s = world.mono - first_seen.setdefault(key, before.get(key, world.mono))
+                if one.severity is Severity.PAGE:
+                    is_due |= SECOND_LOOK_S <= age_s < SECOND_LOOK_S + SHIPPED_S
+                elif one.code == "clients-fail":
+                    is_due |= LASTING_S <= age_s < LASTING_S + SHIPPED_S
+            if is_due:
+                watch.fresh_status()
