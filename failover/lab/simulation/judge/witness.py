@@ -27,6 +27,8 @@ from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
 
 ON_PURPOSE = ("people", "edits")
 """Areas of faults that are nothing to page for: a person did it on purpose."""
+MISTAKES = ("policy-blank", "policy-file-broken")
+"""Faults of those areas that nobody intends. They end only because a person repairs the file."""
 LOOK_S = 17.0
 """Longer than a simulated controller takes to evaluate its conditions again."""
 RETRY_S, PATIENCE_S = 40.0, 400.0
@@ -115,7 +117,8 @@ class Witness:
         elif isinstance(event, trace.Applied) and event.kind in ("scale", "records", "object"):
             self._note_change(event)
         elif isinstance(event, trace.FaultSwitched):
-            if event.fault not in FAULTS or FAULTS[event.fault].area not in ON_PURPOSE:
+            intended = event.fault in FAULTS and FAULTS[event.fault].area in ON_PURPOSE
+            if not intended or event.fault in MISTAKES:
                 self._note_trouble(event.fault, on=event.on)
         elif isinstance(event, trace.ControllerEvent) and event.what in ("frozen", "thawed"):
             self._note_trouble(f"{event.holder} is frozen", on=event.what == "frozen")
