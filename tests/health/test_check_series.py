@@ -18,3 +18,12 @@ def test_errors_that_ended_before_their_minute_was_full_do_not_page_afterwards(
         paged |= series.lasting
         assert series.failing or not 30 <= at <= 65
     assert paged is pages
+
+
+def test_a_lasting_failure_may_begin_no_page_once_requests_have_passed_for_ten_seconds() -> None:
+    series = CheckSeries()
+    for at in range(0, 90, 5):
+        series.add(at, f"vantage-{at % 2}", at > 70, "HTTP 500", vantages=2, fresh_s=30.0)
+        found = series.finding(at + 1, 30.0)
+        assert found.recent is (at < 80)
+    assert found.lasting

@@ -24,6 +24,7 @@ class ServiceRows:
         self._context = context
         self._began: dict[tuple[str, str, str], tuple[Beginning, float, float]] = {}
         """By application, cluster and cause: its beginning, as text and in monotonic seconds, and when it was last seen."""
+        self._lasting: set[tuple[str, str, str]] = set()
 
     def add_to(self, status: Status) -> None:
         now, empty = self._context.now(), defaultdict[str, set[str]](set)
@@ -32,6 +33,7 @@ class ServiceRows:
         for row in status["applications"]:
             self._add(row, empty[row["name"]], now)
         self._began = {key: one for key, one in self._began.items() if now.mono - one[2] <= STARVED_GAP_S}
+        self._lasting &= self._began.keys()
 
     def _add(self, row: Application, empty: Collection[str], now: Now) -> None:
         checks, name = self._context.checks, ApplicationName(row["name"])
@@ -125,6 +127,9 @@ class ServiceRows:
         )
         self._began[key] = (began, mono, now.mono)
         lasting = found.lasting if found else now.mono - mono >= LASTING_S
+        # Another cause, such as an empty cluster, may have hidden the failing check until the requests passed again.
+        lasting &= found is None or found.recent or key in self._lasting
+        (self._lasting.add if lasting else self._lasting.discard)(key)
         return Failure(
             cluster=cluster, cause=cause, sentence=sentence, since=began.text(now), lasting=lasting
         )
