@@ -88,3 +88,24 @@ def test_a_page_fires_at_once_a_warning_later_and_a_dead_controller_by_its_absen
         [promtool, "test", "rules", tmp_path / "test.yaml"], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_controller_that_dies_again_and_again_pages_and_a_single_gap_does_not(
+    promtool: str, tmp_path: Path
+) -> None:
+    """No controller acts from 200 s to 250 s, and again from 260 s."""
+    firing = ({"severity": "page"}, "no controller acts", "See runbooks/controller-dead.md.")
+    test = {
+        "interval": "5s",
+        "input_series": [{"series": series(FIGURES, **{"acting:": "1"}), "values": "1x39 0x9 1x1 0x9"}],
+        "alert_rule_test": [
+            alerts(0, "FailoverNoActingController") | {"eval_time": "245s"},
+            alerts(0, "FailoverNoActingController", firing) | {"eval_time": "290s"},
+        ],
+    }
+    tests = {"rule_files": [str(RULES)], "evaluation_interval": "5s", "tests": [test]}
+    (tmp_path / "test.yaml").write_text(json.dumps(tests))
+    done = subprocess.run(
+        [promtool, "test", "rules", tmp_path / "test.yaml"], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr

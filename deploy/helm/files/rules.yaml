@@ -17,10 +17,13 @@ groups:
           summary: "failover: {{ $labels.code }} {{ $labels.subject }}"
           description: Type `failover status`.
       # A dead controller announces no condition. A standby that knows of an acting one speaks for it: each cluster's
-      # Prometheus may see its own controller only.
+      # Prometheus may see its own controller only. It fires after a minute without a controller, or after 30 s if there was
+      # another such gap just before: a controller that dies or freezes again and again must not put the page off.
       - alert: FailoverNoActingController
-        expr: absent(failover_acting == 1 or failover_leader_known == 1)
-        for: 1m
+        expr: >-
+          absent(failover_acting == 1 or failover_leader_known == 1)
+          and count_over_time(absent(failover_acting == 1 or failover_leader_known == 1)[2m:5s]) > 6
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "failover: no controller acts"

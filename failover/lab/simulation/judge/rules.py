@@ -15,8 +15,8 @@ DETECTION_S = 75
 """A verdict and its confirmation, or a minute of failed checks; then one evaluation of the conditions."""
 SECONDS_LATE_S = 15
 """A page that is late by no more than this is a lesser finding."""
-NO_CONTROLLER_S = 60.0
-"""The shipped alert `FailoverNoActingController` pages after this time."""
+GAP_S, GAPS_WITHIN_S = 30, 120
+"""The shipped alert `FailoverNoActingController` pages in a gap of 30 s without a controller, if there were 30 s more in the two minutes before."""
 HARM_S = 10
 SCRAPE_S = 15
 """Prometheus may miss a condition that lasts less than one scrape interval."""
@@ -49,11 +49,13 @@ def _fails(second: Second, application: str) -> bool:
 
 def _paged(seconds: Sequence[Second]) -> list[bool]:
     """For each second: whether a page is open at a receiver, or a shipped alert rule of severity `page` fires."""
-    found, acted_at = [], seconds[0].at if seconds else 0.0
-    for one in seconds:
-        acted_at = acted_at if one.word is None else one.at
-        found.append(bool(one.pages or one.received) or one.at - acted_at >= NO_CONTROLLER_S)
-    return found
+    absent = [one.word is None for one in seconds]
+    pending = (
+        is_absent and sum(absent[max(0, index - GAPS_WITHIN_S) : index + 1]) >= GAP_S
+        for index, is_absent in enumerate(absent)
+    )
+    firing = {index for stretch in _stretches(pending) for index in stretch[GAP_S:]}
+    return [bool(one.pages or one.received) or index in firing for index, one in enumerate(seconds)]
 
 
 def _describe(seconds: Sequence[Second], application: str) -> str:
