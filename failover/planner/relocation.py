@@ -2,7 +2,6 @@
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
-from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.owned_names import moved_by_others
@@ -13,15 +12,15 @@ from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.intermittent import only_if_carried
 from failover.planner.losses import PlacementRequest, Targets
+from failover.planner.moved_traffic import moved_traffic
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
-from failover.planner.records.record_changes import Traffic, plan_traffic
-from failover.planner.service import service, service_at, while_draining
+from failover.planner.records.record_changes import Traffic
+from failover.planner.service import service, while_draining
 from failover.planner.step_order import StepOrder, running_sources
 from failover.planner.steps.builder import ApplicationSteps
-from failover.planner.targets import broken_there, only_unasked
 from failover.planner.volumes import has_local_data, refusal_for_data, warning_of
 
 Starved = Mapping[WorkloadRef, Mapping[ClusterName, int]]
@@ -50,7 +49,7 @@ def plan_relocation(
         failing_percent=fleet.request.failing_percent,
     )
     only_writers = bool(application.workloads) and not moving
-    traffic = Traffic() if only_writers else _traffic(fleet, application, cases, moves, targets)
+    traffic = Traffic() if only_writers else moved_traffic(fleet, application, cases, moves, targets)
     without_traffic = frozenset[ClusterName]().union(*(case.without_traffic for case in cases))
     if without_traffic and (traffic.changes or not application.dns):
         moving = tuple(move.without(without_traffic) for move in moving)
@@ -411,74 +410,6 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
     if away and any(move.loss.replicas or move.capacity_lost for move in moves):
         notes.append(f"{', '.join(away)} cannot be changed; its old replicas run as duplicates if it returns")
     return tuple(notes)
-
-
-# -- traffic -------------------------------------------------------------------------------------------------------
-
-
-def _traffic(
-    fleet: FleetView,
-    application: Application,
-    cases: tuple[PlacementRequest, ...],
-    moves: tuple[Move, ...],
-    targets: Targets,
-) -> Traffic:
-    carried: dict[ClusterName, list[bool]] = {}
-    for move in moves:
-        if move.single and not move.bound and any(not other.single for other in moves):
-            continue
-        if not any(placement.after for placement in move.placements):
-            continue
-        for placement in move.placements:
-            carried.setdefault(placement.cluster, []).append(placement.after > 0)
-
-    torn = {row.cluster for move in moves if move.least for row in move.placements if not row.after}
-    torn.update(cluster for case in cases if case.least for cluster in case.without_traffic)
-
-    def takes_traffic(cluster: ClusterName) -> bool:
-        refusal = targets.get(cluster)
-        if cluster in torn or broken_there(fleet, application, cluster):
-            return False
-        if not any(carried.get(cluster, ())) and _holds_no_replica(fleet, application, cluster):
-            return False  # whatever answers there, it is not the application
-        if refusal is not None:
-            # An address needs no API server: the application itself shows that it runs there.
-            answers = fleet.serves(cluster) and fleet.application_serves(application.name, cluster)
-            return fleet.unplanned and only_unasked(refusal) and answers
-        if not application.workloads or fleet.application_serves(application.name, cluster):
-            return True
-        rows = carried.get(cluster, [])
-        return bool(rows) and all(rows)
-
-    added = frozenset(addition.cluster for move in moves for addition in move.additions)
-
-    def carry(clusters: Collection[ClusterName]) -> bool:
-        return bool(clusters) and all(
-            _carry(fleet, application, move, clusters) for move in moves if not move.single
-        )
-
-    return plan_traffic(fleet, application, added, takes_traffic, carry)
-
-
-def _carry(fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]) -> bool:
-    """Whether these clusters alone end with the floor."""
-    need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
-    after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
-    shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
-    return service_at(clients_in(fleet, application), need, after, shares, floor=application.floor).keeps(
-        application.floor
-    )
-
-
-def _holds_no_replica(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
-    """By the last inventory, however old, the application's workloads stand there with 0 replicas or do not exist."""
-    refs = [one.ref for one in application.workloads if fleet.was_inspected(cluster, one.ref)]
-    unread = any(fleet.unread(cluster, one.ref) for one in application.workloads)
-    return (
-        bool(refs)
-        and not unread
-        and not any(state.wanted for ref in refs if (state := fleet.state(cluster, ref)) is not None)
-    )
 
 
 def _with_sources(

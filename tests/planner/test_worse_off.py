@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from failover.model.ids import RegionName, VantageName
+from failover.model.members import Resting
 from failover.model.observation import Outcome
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage, VantageEntry
@@ -154,3 +155,20 @@ def test_a_run_waits_for_the_next_probe_of_a_gaining_cluster_whose_newest_one_ha
     )
     change = RecordChange(before=before, after=records(address(NORTH), address(WEST)))
     assert (comparison.refusal([(ZONE, change)]) is not None) is can_wait
+
+
+@pytest.mark.parametrize(("weight", "expected"), [(4, [NORTH, WEST]), (90, [WEST])])
+def test_a_cluster_that_awaits_its_failback_returns_after_a_loss_unless_its_weight_overloads_it(
+    weight: int, expected: list[str]
+) -> None:
+    shop = application(on_shortage=OnShortage.PARTIAL, dns=(replace(dns(), weighted=True),), floor=60)
+    held = replace(
+        records(*map(address, THREE)),
+        weights=(20, 0, 10),
+        resting=(Resting(value=address(NORTH), weight=weight),),
+    )
+    world = World(applications=[shop], record_sets=[held], away={(NORTH, shop.name)})
+    world.hold(NORTH, state(ref(), 4), room=0).hold(WEST, state(ref(), 10), room=0).hold(
+        EAST, state(ref(), 2)
+    )
+    assert published(world.lose(EAST)) == expected
