@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome
 from failover.model.policy import Application, Fleet
-from failover.model.verdict import Judgement, Verdict, VoteView
+from failover.model.verdict import Judgement, Verdict, VerdictKind, VoteView
 
 FAILED_PROBES_MIN = 2
 """A single failed probe may be a lost packet."""
@@ -27,6 +27,11 @@ class LatestProbes:
         """Whether clients reach the cluster, and the application's own probe, if it has one, does not fail there."""
         own = self.judgement.of(Subject(cluster=cluster, application=application.name))
         return self.answers(cluster) is True and self._answers(own) is not False
+
+    def is_unseen(self, cluster: ClusterName) -> bool:
+        """Whether no recent probe and no verdict says anything about the cluster."""
+        verdict = self.judgement.of_cluster(cluster)
+        return verdict is not None and verdict.kind is VerdictKind.UNKNOWN and not self._latest(verdict)
 
     def has_just_failed(self, cluster: ClusterName) -> bool:
         """Whether the newest probe of the cluster has failed. The next one tells an outage from a lost packet."""

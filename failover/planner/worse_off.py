@@ -66,12 +66,17 @@ class Comparison:
         return None
 
     def _compare(self, label: str, before: Clients, after: Clients) -> Refusal | None:
-        """Only evidence refuses: a cluster that loses clients counts if it is seen to serve, one that gains some unless it is seen to fail."""
+        """Only evidence refuses: a cluster that loses clients counts if it is seen to serve, one that gains some unless it is seen to fail.
+
+        Clients do not leave a cluster that no vantage sees for one that is seen to fail: that one is to be evacuated first.
+        """
         resting = next((need.resting for need in self.needs.values()), {})
         had, gets = before.shares(resting), after.shares(resting)
         gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
         down = sorted(filter(self._fails, gaining))
-        serving = {name for name in had.keys() - gaining if self._serves(name)} | gaining.difference(down)
+        serving = gaining.difference(down).union(
+            name for name in had.keys() - gaining if self._serves(name, even_unseen=bool(down))
+        )
         carried_before, carried = self._carried(before, self.ready), self._carried(after, self.ready_after)
         served_before = sum(had.get(name, 0) * carried_before.get(name, 1) for name in serving)
         served = sum(gets.get(name, 0) * carried.get(name, 1) for name in serving)
@@ -100,10 +105,11 @@ class Comparison:
             self.can_wait and self.probes.has_just_failed(cluster)
         )
 
-    def _serves(self, cluster: ClusterName) -> bool:
+    def _serves(self, cluster: ClusterName, *, even_unseen: bool) -> bool:
         needed = (ref for ref, need in self.needs.items() if need.follows_names)
         empty = any(self.ready.get((cluster, ref)) == 0 for ref in needed)
-        return not empty and self.probes.serves(cluster, self.application)
+        unseen = even_unseen and self.probes.is_unseen(cluster)
+        return not empty and (unseen or self.probes.serves(cluster, self.application))
 
     def _carried(self, clients: Clients, ready: Ready) -> dict[ClusterName, Fraction]:
         """The part of its clients that each cluster's replicas carry. A cluster whose replicas are unknown is left out."""

@@ -104,9 +104,21 @@ def test_a_person_does_not_evacuate_a_cluster_that_answers_into_a_full_fleet() -
     assert left_out(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == "capacity-floor"
 
 
+def test_clients_leave_a_cluster_that_no_vantage_sees_unless_more_of_them_would_reach_a_dead_one() -> None:
+    world = fleet().judge(EAST, VerdictKind.UNKNOWN).hold(NORTH, state(ref(), 1), room=0)
+    world.hold(WEST, state(ref(), 1), room=0)
+    assert published(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == [NORTH, WEST]
+    world.judge(WEST, VerdictKind.DOWN).hold(NORTH, state(ref(), 6))
+    assert left_out(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == "capacity-floor"
+
+
 @pytest.mark.parametrize("kind", [VerdictKind.DOWN, VerdictKind.UNKNOWN])
-def test_clients_leave_a_cluster_that_is_not_seen_to_answer_whatever_stays(kind: VerdictKind) -> None:
-    world = fleet().judge(EAST, kind).judge(WEST, VerdictKind.DOWN).hold(NORTH, state(ref(), 1), room=0)
+def test_clients_leave_a_cluster_whose_probes_fail_whatever_stays(kind: VerdictKind) -> None:
+    world = (
+        probed(fleet(), EAST, kind, REFUSED)
+        .judge(WEST, VerdictKind.DOWN)
+        .hold(NORTH, state(ref(), 1), room=0)
+    )
     assert published(world.plan(RunKind.EVACUATION, EAST, by_person=True)) == [NORTH, WEST]
 
 
