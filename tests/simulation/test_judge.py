@@ -232,5 +232,5 @@ def test_unfixed_seeds_are_counted_and_pass_unless_data_is_at_risk(
 
 def test_a_controller_that_acts_for_a_moment_does_not_put_off_the_alert_on_its_absence() -> None:
     record = notes(range(50, 160), failures=FAILING, word=None)
-    record.seconds[100] = record.seconds[100]._replace(word="WARNING")
+    record.seconds[90] = record.seconds[90]._replace(word="WARNING")
     assert judge(record) == []
