@@ -20,6 +20,8 @@ GAP_S, GAPS_WITHIN_S = 30, 120
 HARM_S = 10
 SCRAPE_S = 15
 """Prometheus may miss a condition that lasts less than one scrape interval."""
+IN_FLIGHT_S = 5.0
+"""A request that was sent during a fault is reported as failed up to a timeout after its end, and may begin a page then."""
 AFTERMATH_S = 60.0
 """How long a fault that is over at once, such as a crash, may justify a page."""
 ANSWERED_S = 20.0
@@ -133,7 +135,8 @@ def _had_cause(record: Record, stretch: range) -> bool:
     return (
         any(max(began, ended - ANSWERED_S) <= at <= ended + 1 for at in record.commands)
         or any(
-            one.began <= ended and began < (one.ended or one.began + AFTERMATH_S) for one in record.troubles
+            one.began <= ended and began < (one.ended + IN_FLIGHT_S if one.ended else one.began + AFTERMATH_S)
+            for one in record.troubles
         )
         or any(one.broken for one in record.seconds[stretch.start : stretch.stop])
         or any(sum(failures) > 0.001 for one in lately for failures in one.failures.values())
