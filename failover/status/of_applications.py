@@ -239,9 +239,10 @@ def _failed_back_since(status: Status, at: str | None) -> bool:
 def _is_past(status: Status, job: Schedule) -> bool:
     """Whether the result of a scheduled job says nothing about the present.
 
-    The calendar repeats a check until it passes. It repeats no suspended job, and none that changes the fleet.
+    The calendar repeats a check until it passes, so one that was only missed needs nobody. It repeats no suspended job, and none
+    that changes the fleet.
     """
-    if job["next"] == "suspended":
+    if job["next"] == "suspended" or (job["job"] in CHECKS and job["result"] == "unknown (missed)"):
         return True
     changes = job["job"] not in CHECKS and job["result"] in ("unknown (failed)", "unknown (missed)")
     return changes and abs(seconds_of(status["at"]) - seconds_of(job.get("at"))) >= MISSED_JOB_PAGES_S

@@ -37,7 +37,7 @@ def of_losses(status: Status, found: list[Outage], now: float) -> Iterator[Condi
         state = f"{outage.verdict} and {how_it_ended(outage, now)}" if outage.over else outage.verdict
         # A controller that restarts judges anew; the run that is open tells that the loss is older.
         opened = [outage.run["opened_at"]] if outage.run and outage.run["state"] in OPEN else []
-        pages = outage.confirmed or _is_overdue(status, outage)
+        pages = (outage.confirmed or _is_overdue(status, outage)) and not outage.unused
         loss = Condition.of(
             "loss",
             _subject(outage),
@@ -156,7 +156,7 @@ def of_refusals(status: Status, found: list[Outage]) -> Iterator[Condition]:
 
 def _not_moved(status: Status, outage: Outage, refusals: list[Refusal], *, held: bool) -> Iterator[Condition]:
     reasons, codes = _reasons(status, refusals), {item["code"] for item in refusals}
-    pages = outage.confirmed and not (codes and codes <= EXPECTED)
+    pages = outage.confirmed and not outage.unused and not (codes and codes <= EXPECTED)
     base = Condition.of("not-moved", _subject(outage), severity=DEFAULT if pages else Severity.WARN)
     if names_wait(status, outage) and not held:
         sentence = (

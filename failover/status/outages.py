@@ -34,6 +34,8 @@ class Outage:
     """The one application that fails there; "" for all."""
     idle: bool = False
     """The application is stopped, or does not run there and has no clients there, so its probe has to fail."""
+    unused: bool = False
+    """The application runs there, but DNS sends no client there, and this failure is not the reason. It warns, and does not page."""
 
 
 def domains_of(cluster: Cluster) -> list[str]:
@@ -137,7 +139,18 @@ def _of_applications(status: Status, lost: set[str]) -> Iterator[Outage]:
                     application=item["name"],
                     idle=item.get("stopped", False)
                     or (not one.get("published") and _is_expected(status, item["name"], one, run)),
+                    unused=_is_unused(status, item, one, run),
                 )
+
+
+def _is_unused(status: Status, application: Application, place: Place, run: Run | None) -> bool:
+    """For example a standby cluster in which somebody has started only one of the application's workloads."""
+    steering = run is not None and run["run_kind"] == "steering" and run["state"] in OPEN
+    return (
+        place.get("published") is False
+        and any(one.get("published") for one in application["clusters"])
+        and not (steering or _is_steered_away(status, application["name"], place))
+    )
 
 
 def _is_expected(status: Status, application: str, place: Place, run: Run | None) -> bool:

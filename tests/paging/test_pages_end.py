@@ -45,6 +45,17 @@ def test_an_emptied_cluster_pages_while_its_clients_are_steered_away() -> None:
     assert pages(status | {"moves": [move | {"applications": ["shop"]}]}) == {"loss"}
 
 
+@pytest.mark.parametrize(("published", "paging"), [(False, set()), (True, {"loss"}), (None, {"loss"})])
+def test_an_application_that_fails_where_it_has_no_clients_pages_nobody(
+    published: bool | None, paging: set[str]
+) -> None:
+    status = healthy_fleet()
+    north, south, *_ = status["applications"][1]["clusters"]
+    north["published"] = True
+    south |= {"verdict": "DATA_PLANE_DOWN", "published": published}
+    assert pages(status) == paging
+
+
 def test_replicas_that_were_set_back_do_not_page_because_of_an_empty_standby_cluster() -> None:
     status = with_empty_standby(run(healthy_fleet(), "done", region="west"))
     status["clusters"][0]["taken_back"] = [f"argocd set deployment/shop/web back to 4 after run {RUN}"]
@@ -113,6 +124,11 @@ def test_a_failed_job_that_is_never_repeated_stops_paging(
     assert pages(healthy_fleet() | {"schedules": [row | {"at": at(age_s)}]}) == (
         {"schedule"} if paging else set()
     )
+
+
+def test_a_check_that_was_missed_while_no_controller_ran_pages_nobody() -> None:
+    row = {"name": "nightly", "job": "report", "next": None, "result": "unknown (missed)", "sentence": ""}
+    assert pages(healthy_fleet() | {"schedules": [row | {"at": at(60)}]}) == set()
 
 
 def test_a_failed_check_is_repeated_until_it_passes() -> None:
