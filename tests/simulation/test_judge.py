@@ -144,6 +144,7 @@ def standby(web: int, cart: int) -> Ending:
         (Ending(first=FLEET, last=running(Replicas(4), Replicas(5)), set_by_others=frozenset({("web", "b", 5)})), []),
         (Ending(first=FLEET, last=running(Replicas(4), Replicas(6)), set_by_others=frozenset({("web", "b", 5)})), DIFFERS),
         (standby(web=2, cart=1), []),
+        (replace(standby(web=2, cart=1), divided_anew=frozenset({"cart"})), []),
         (standby(web=2, cart=2), DIFFERS),
         (standby(web=0, cart=1), DIFFERS),
         (replace(standby(web=2, cart=1), together=frozenset()), DIFFERS),

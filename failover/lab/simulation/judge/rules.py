@@ -179,10 +179,9 @@ def _other_replicas(ending: Ending) -> Iterator[str]:
         before = {name: one.wanted for name, one in first.items()}
         after = {name: last[name].wanted if name in last else 0 for name in first}
         theirs = {name for name in first if (workload, name, after[name]) in ending.set_by_others}
-        if workload in ending.together:
-            theirs |= {
-                name for name in _opened_by_others(ending) if (before.get(name), after.get(name)) == (0, 1)
-            }
+        for name in _opened_by_others(ending) if workload in ending.together else ():
+            if (before.get(name), after.get(name)) == (0, 1):
+                before[name] = 1
         if any(one.limits for one in first.values()):  # the number is the autoscaler's
             limits = {name: one.limits for name, one in last.items() if one.limits != first[name].limits}
             if limits:
