@@ -56,7 +56,7 @@ class Finding:
     since_mono: float | None = None
     lasting: bool = False
     recent: bool = True
-    """The latest request has failed, or another one a few seconds ago. Only then may a page begin."""
+    """A request has failed in the last seconds. Only then may a page begin."""
     partial: bool = False
     """Some requests pass between those that fail, so one more pass does not show that the failure is over."""
     at_ingress: bool = False

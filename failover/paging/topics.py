@@ -370,7 +370,7 @@ def _outside_incidents(
             continue
         inside = bool(scope.regions) and incidents.issuperset(scope.regions)
         delay_s: float | None = 0.0 if one.severity is Severity.PAGE else MINOR_AFTER_S
-        if one.code in DECISIONS:
+        if one.code in DECISIONS and one.severity is Severity.PAGE:
             delay_s = 0.0
         elif one.code == CLIENTS_FAIL:
             joins = bool(incidents) or one.subject in explained

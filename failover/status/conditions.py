@@ -1,6 +1,6 @@
 """Turns a status into its conditions."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from failover.model.verdict import Vote
@@ -86,7 +86,7 @@ def _is_all_clear(status: Status) -> bool:
     return all(one["serves"] for one in status["clusters"]) and all(one["vote"] != Vote.DOWN for one in votes)
 
 
-def _needs_no_page(status: Status, run_id: str, conditions: Iterable[Condition]) -> bool:
+def _needs_no_page(status: Status, run_id: str, conditions: Collection[Condition]) -> bool:
     """Whether an incomplete run of automation left only what pages as a refusal, or a region that serves again."""
     run = next(one for one in status["runs"] if one["id"] == run_id)
     if run["actor"] != "automation" or run["run_kind"] not in ("evacuation", "steering"):
@@ -94,7 +94,11 @@ def _needs_no_page(status: Status, run_id: str, conditions: Iterable[Condition])
     if any(one.code in ("not-moved", "refused") and one.severity is Severity.PAGE for one in conditions):
         return any(one["application"] in run["applications"] for one in status["refusals"])
     clusters = [one for one in status["clusters"] if run["domain"] in domains_of(one)]
-    return run["run_kind"] == "evacuation" and all(one["serves"] for one in clusters)
+    # A steering may answer the failure of one application in a cluster that serves.
+    failing = run["run_kind"] == "steering" and any(
+        one.code in ("loss", "intermittent") and one.severity is Severity.PAGE for one in conditions
+    )
+    return all(one["serves"] for one in clusters) and not failing
 
 
 def _together(first: Condition, second: Condition) -> Condition:

@@ -17,6 +17,8 @@ READ_S = 30.0
 TOLD_S = 60.0
 RESTORING = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
 """The kinds of run whose shortfall shows as missing replicas or as a difference."""
+AWAITS_PROBES = ("warm-up", "stale-evidence", "still-serving")
+"""A run that is halted by these rules needs nobody. If its cluster fails or cannot be judged meanwhile, that pages."""
 RESUME = ("failover resume",)
 
 
@@ -227,16 +229,21 @@ def _is_incomplete(run: Run) -> bool:
 
 
 def _waiting(run: Run) -> Condition:
-    what, name = _title(run), run["id"]
+    what, name, why = _title(run), run["id"], run["halted"]
+    passes = why is not None and why["code"] in AWAITS_PROBES
     if run["state"] == "halted":
         code = "run-halted"
-        sentence = f"The {what} is halted: {run['halted']['sentence'] if run['halted'] else ''}. Continue it, or stop it for good:"
+        by_itself = " It goes on, or ends, by itself once the probes are clear." * passes
+        sentence = f"The {what} is halted: {why['sentence'] if why else ''}.{by_itself} Continue it, or stop it for good:"
         commands = (f"failover resume-run {name}", f"failover abort {name}")
     else:
         code = "approval"
         sentence = f"The {what} waits for approval. Look at its plan, then approve it:"
         commands = (f"failover plan --run {name}", f"failover approve {name}")
-    return Condition.of(code, name, sentence=sentence, since=run["opened_at"], commands=commands, run=what)
+    severity = WARN if passes else DEFAULT
+    return Condition.of(
+        code, name, severity=severity, sentence=sentence, since=run["opened_at"], commands=commands, run=what
+    )
 
 
 def _running(run: Run, *, carried_on: bool) -> Condition:

@@ -85,6 +85,22 @@ def test_a_persons_incomplete_run_pages_only_once_the_clusters_were_read_again(
     assert ("run-partial" in pages(status)) == paged
 
 
+@pytest.mark.parametrize(
+    ("rule", "paging"), [("warm-up", set()), ("stale-evidence", set()), ("rate", {"run-halted"})]
+)
+def test_a_halted_run_pages_only_if_it_does_not_go_on_by_itself(rule: str, paging: set[str]) -> None:
+    status = run(healthy_fleet(), "halted")
+    status["runs"][0]["halted"] = {"code": rule, "sentence": "a guard refuses"}
+    assert pages(status) == paging
+
+
+def test_an_incomplete_steering_does_not_page_once_its_region_serves_again() -> None:
+    status = run(healthy_fleet(), "partial", kind="steering")
+    status["runs"][0]["closed_at"] = at(5)
+    assert pages(status) == set()
+    assert "run-partial" in pages(lose(status))
+
+
 def test_an_incomplete_failback_is_forgotten_once_another_has_brought_the_rest_home() -> None:
     status = run(healthy_fleet(), "partial", kind="failback")
     status["runs"][0]["applications"] = ["ledger"]

@@ -83,7 +83,7 @@ class CheckSeries:
                 sentence=sentence,
                 since_mono=self._since,
                 lasting=self.lasting,
-                recent=not self.has_passed_since(now_mono - STILL_S),
+                recent=now_mono - failed[-1].at_mono <= STILL_S,
                 partial=partial,
             )
         if now_mono - self._passed_mono > fresh_s or [one.passed for one in self._samples[-2:]] == [
