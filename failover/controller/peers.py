@@ -97,6 +97,8 @@ class Peers:
         self._turn = 0
         self._written_at: dict[int, float] = {}
         self._notes: dict[str, Note] = {}
+        self._taken: dict[str, frozenset[str]] = {}
+        """The observations in the last note of each controller that counted. Notes repeat each of them for `VOTES_KEPT_S`."""
         self._alive_at: dict[str, float] = {}
         self._better_since: dict[str, float] = {}
         self._lacking_since: dict[tuple[str, Target], float] = {}
@@ -118,7 +120,10 @@ class Peers:
                     await replica.exchange(name, canonical_json(self._own_note(votes=True)))
                 ).items():
                     with suppress(ValueError):
-                        self._read(other, from_newer(Note, json.loads(text)))
+                        data = json.loads(text)
+                        carried = _drop_observations(data, self._taken.get(other, frozenset()))
+                        if self._read(other, from_newer(Note, data)):
+                            self._taken[other] = carried
             self._compare()
             await clock.sleep(self._every_s)
 
@@ -148,25 +153,31 @@ class Peers:
             reads_kept=True,
         )
 
-    def _read(self, name: str, note: Note) -> None:
-        """A note was written after the turn of ours that it has heard. That bounds its age without any clock of the other machine."""
+    def _read(self, name: str, note: Note) -> bool:
+        """Returns whether its observations were taken.
+
+        A note was written after the turn of ours that it has heard. That bounds its age without any clock of the other machine.
+        """
         context, before, self._notes[name] = self._context, self._notes.get(name), note
         now, earliest = (
             context.now(),
             self._written_at.get(dict(note.heard).get(context.ports.identity.holder, 0)),
         )
-        if earliest is None or note == before or now.mono - earliest > ALIVE_S:
-            return
+        repeated = before is not None and (before.holder, before.turn) == (note.holder, note.turn)
+        if earliest is None or repeated or now.mono - earliest > ALIVE_S:
+            return False
         self._alive_at[name], report = now.mono, note.report
         others = {one.name for one in context.policy.fleet.vantages if one.controller} - {
             self.own_report and self.own_report.vantage
         }
-        if report is not None and report.vantage in others:
-            # Requests by name keep their age: a time of recovery may be too long, and never too short.
-            aged = tuple(one.older_by(now.mono - earliest) for one in report.observations)
-            self._inbox.receive(replace(report, observations=aged), now)
-            for one in aged:
-                self._on_vote(one)
+        if report is None or report.vantage not in others:
+            return False
+        # Requests by name keep their age: a time of recovery may be too long, and never too short.
+        aged = tuple(one.older_by(now.mono - earliest) for one in report.observations)
+        self._inbox.receive(replace(report, observations=aged), now)
+        for one in aged:
+            self._on_vote(one)
+        return True
 
     def _living(self) -> list[Note]:
         now = self._context.now().mono
@@ -258,6 +269,19 @@ class Peers:
                 )
             )
         return sorted(found, key=lambda row: (row["vantage"], row["holder"]))
+
+
+def _drop_observations(note: object, known: frozenset[str]) -> frozenset[str]:
+    """Removes the `known` observations from a note's JSON data, because decoding is costly. Returns the ids of all that it had."""
+    report, found = note.get("report") if isinstance(note, dict) else None, set[str]()
+    if not isinstance(report, dict):
+        return frozenset()
+    for field in ("observations", "by_name", "kept", "checks"):
+        if isinstance(rows := report.get(field), list) and all(isinstance(one, dict) for one in rows):
+            ids = [f"{one.get('boot_id')}/{one.get('sequence')}" for one in rows]
+            report[field] = [row for row, one in zip(rows, ids, strict=True) if one not in known]
+            found.update(ids)
+    return frozenset(found)
 
 
 def _claimed(note: Note) -> tuple[Lack, ...]:
