@@ -34,8 +34,12 @@ class LatestProbes:
         return verdict is not None and verdict.kind is VerdictKind.UNKNOWN and not self._latest(verdict)
 
     def has_just_failed(self, cluster: ClusterName) -> bool:
-        """Whether the newest probe of the cluster has failed. The next one tells an outage from a lost packet."""
-        latest = self._latest(self.judgement.of_cluster(cluster))
+        """Whether the newest probe of the cluster has failed. The next one tells an outage from a lost packet.
+
+        A vantage that has failed for longer is left out: the verdict has weighed it, and its path may stay broken.
+        """
+        views = self._latest(self.judgement.of_cluster(cluster))
+        latest = [view for view in views if view.failures < self.fleet.timing.fall]
         return bool(latest) and latest[-1].outcome is not Outcome.OK
 
     def _answers(self, verdict: Verdict | None) -> bool | None:

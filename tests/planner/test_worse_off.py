@@ -87,6 +87,17 @@ def test_recent_probes_from_outside_tell_whether_a_cluster_answers(
     assert probes.answers(EAST) is answers
 
 
+@pytest.mark.parametrize(("failures", "expected"), [(1, True), (30, False)])
+def test_a_vantage_whose_path_stays_broken_reports_no_new_failure(failures: int, expected: bool) -> None:
+    world = probed(fleet(), EAST, VerdictKind.PATH_PROBLEM, OK, REFUSED)
+    found = world.verdicts[EAST]
+    passing, failing = found.data.votes
+    votes = (passing, replace(failing, measured_mono=NOW.mono, failures=failures))
+    world.verdicts[EAST] = replace(found, data=replace(found.data, votes=votes))
+    probes = LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono)
+    assert probes.has_just_failed(EAST) is expected
+
+
 def test_a_person_does_not_evacuate_a_cluster_that_answers_while_a_dead_one_stays() -> None:
     world = probed(fleet(), EAST, VerdictKind.UNKNOWN, OK, OK).judge(WEST, VerdictKind.DOWN)
     refusal = world.plan(RunKind.EVACUATION, EAST, by_person=True).applications[0].left_out
