@@ -81,11 +81,17 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
 
 
 def _only_awaits_failback(status: Status, difference: Difference) -> bool:
-    """Whether all clusters that the application has left serve again. Nobody may expect that of a drained one."""
+    """Whether all clusters that the application has left serve again. Nobody may expect that of a drained one before its failback."""
     serving = {one["name"] for one in status["clusters"] if one["serves"]}
     moves = [one for one in status.get("moves", ()) if difference["application"] in one["applications"]]
-    return bool(moves) and all(
-        one["run_kind"] != "drain" and serving.issuperset(one["clusters"]) for one in moves
+    returning = len(serving) == len(status["clusters"]) and any(
+        (run["run_kind"], run["state"]) == ("failback", "running")
+        and difference["application"] in run["applications"]
+        for run in status["runs"]
+    )
+    return returning or (
+        bool(moves)
+        and all(one["run_kind"] != "drain" and serving.issuperset(one["clusters"]) for one in moves)
     )
 
 

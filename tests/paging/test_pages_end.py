@@ -101,6 +101,17 @@ def test_an_incomplete_steering_does_not_page_once_its_region_serves_again() -> 
     assert "run-partial" in pages(lose(status))
 
 
+def test_a_member_that_its_owner_switches_on_during_the_failback_pages_nobody() -> None:
+    row = {"code": "member-on", "subject": "shop.example.com", "application": "shop", "since": at(5)}
+    found = {
+        "differences": [
+            row | {"sentence": "north-1 is on again", "command": "failover explain shop", "failing": []}
+        ]
+    }
+    assert pages(healthy_fleet() | found) == {"member-on"}
+    assert pages(run(healthy_fleet(), "running", kind="failback") | found) == set()
+
+
 def test_an_incomplete_failback_is_forgotten_once_another_has_brought_the_rest_home() -> None:
     status = run(healthy_fleet(), "partial", kind="failback")
     status["runs"][0]["applications"] = ["ledger"]
