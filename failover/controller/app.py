@@ -264,7 +264,8 @@ class Controller:
             if self.ports.shared_store is None or self.alone:
                 raise
             self.peers.unfit = str(error)  # it still votes, and answers reads
-        await self.persistence.load()
+        if (status := await self.persistence.load()) is not None:
+            self._service.continue_from(status)
         await self.in_force.load_releases()
 
     # -- one turn ------------------------------------------------------------------------------------------------------

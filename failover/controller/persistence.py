@@ -69,8 +69,8 @@ class StatePersistence:
         self._saving: asyncio.Task[None] | None = None
         self._writing = asyncio.Lock()
 
-    async def load(self) -> None:
-        """Load health, demand, identities and the last inventories."""
+    async def load(self) -> Status | None:
+        """Load health, demand, identities and the last inventories. Returns the status that was stored last."""
         context = self._context
         saved = await self._read(HEALTH_KEY)
         if saved is not None:
@@ -82,9 +82,12 @@ class StatePersistence:
         if kept := await self._read(DATABASES_KEY):
             context.databases.restore(kept, context.now())
         context.add_later_scales()
-        if status := await self._read(STATUS_KEY):
-            for row in json.loads(status).get("applications", ()):
-                context.checks.restore(row["name"], row.get("checks_passed", ()))
+        if not (text := await self._read(STATUS_KEY)):
+            return None
+        status: Status = json.loads(text)
+        for row in status.get("applications", ()):
+            context.checks.restore(row["name"], row.get("checks_passed", ()))
+        return status
 
     async def learn_demand(self) -> None:
         """Load the demand that the last leader knew. A standby's own count is wrong: it does not follow the journal, so it

@@ -36,6 +36,21 @@ def test_a_cluster_that_a_person_has_scaled_far_down_pages_also_after_a_restart(
     run_virtual(story())
 
 
+def test_a_restart_does_not_begin_the_minute_before_the_page_anew() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await fleet.clock.sleep(30)
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
+        await fleet.clock.sleep(45)
+        await fleet.crash()
+        fleet.boot()
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=40, step=2)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
 def test_a_dns_name_that_has_lost_two_of_three_clusters_pages_until_a_sync() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()

@@ -11,10 +11,13 @@ from failover.model.checks import Finding, Service
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.time import Now
 from failover.status.document import Application, Failure, Place, Status
+from failover.status.times import seconds_of
 
 CHECK_WORDS = {Service.SERVING: "passes", Service.FAILING: "fails", Service.UNVERIFIED: "unknown"}
 STARVED_GAP_S = 20.0
 """A shortage of replicas that is not seen for a moment, as between two runs, keeps its age."""
+RESTART_S = 120.0
+"""So does one that a controller has stored no longer ago than this."""
 
 
 class ServiceRows:
@@ -25,6 +28,22 @@ class ServiceRows:
         self._began: dict[tuple[str, str, str], tuple[Beginning, float, float]] = {}
         """By application, cluster and cause: its beginning, as text and in monotonic seconds, and when it was last seen."""
         self._lasting: set[tuple[str, str, str]] = set()
+
+    def continue_from(self, stored: Status) -> None:
+        """Takes over the age of each shortage of replicas, so that a restart does not begin the wait for its page anew."""
+        now = self._context.now()
+        if abs(now.wall.timestamp() - seconds_of(stored.get("at"))) > RESTART_S:
+            return
+        for row in stored.get("applications", ()):
+            for one in (one for one in row.get("failures", ()) if one["cause"] == "too-few-replicas"):
+                mono = now.mono - max(0.0, now.wall.timestamp() - seconds_of(one["since"]))
+                began = Beginning(Now(wall=now.wall_of(mono), mono=mono))
+                # It shows again only after the clusters and zones were read.
+                self._began[row["name"], one["cluster"], one["cause"]] = (
+                    began,
+                    mono,
+                    now.mono + STARVED_GAP_S,
+                )
 
     def add_to(self, status: Status) -> None:
         now, empty = self._context.now(), defaultdict[str, set[str]](set)
