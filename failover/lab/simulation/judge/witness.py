@@ -35,6 +35,11 @@ RETRY_S, PATIENCE_S = 40.0, 400.0
 """A receiver that has refused a message is offered it again after five minutes."""
 
 
+def _adds_replicas(event: trace.Applied) -> bool:
+    """Such a change takes no ready replica away. If some are missing since the last note, others have removed them."""
+    return isinstance(event.seen, int) and isinstance(event.after, int) and event.after > event.seen
+
+
 def _runs_pods(item: object) -> bool:
     return isinstance(item, dict) and "template" in (item.get("spec") or {})
 
@@ -166,7 +171,7 @@ class Witness:
                 what = f"{event.workload} in {event.target}{numbers}"
                 known[event.target] = now[event.target]
             before, after = sum(failures_of(earlier_shares, earlier)), sum(failures_of(shares, now))
-            if after <= before:
+            if after <= before or _adds_replicas(event):
                 continue
             sheds = event.kind == "scale" and run is not None and self._may_shed(name, run.plan.run_kind)
             self.record.changes.append(
