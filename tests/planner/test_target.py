@@ -55,6 +55,19 @@ def test_a_deploy_brings_back_the_resting_replicas_that_a_cluster_lacks() -> Non
     assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 4), [])
 
 
+def test_a_deploy_leaves_its_share_with_an_empty_cluster_whose_inventory_is_too_old() -> None:
+    stage = shop().set(EAST, 0)
+    inventories = tuple(
+        replace(seen, taken_mono=seen.taken_mono - 600) if seen.cluster == EAST else seen
+        for seen in stage.snapshot.inventories
+    )
+    request = stage.request(RunKind.DEPLOY, by_person=True)
+    stage.carry_out(plan(replace(stage.snapshot, inventories=inventories), stage.policy, request))
+    assert running(stage) == {NORTH: 6, WEST: 6}
+    stage.sync()
+    assert running(stage) == dict.fromkeys(THREE, 4)
+
+
 def test_replicas_that_were_scaled_by_hand_before_the_move_return() -> None:
     stage = shop().set(EAST, 9)
     assert differences(stage) == []

@@ -113,10 +113,11 @@ def _deployed(fleet: FleetView, application: Application, resting: Resting, part
 
 
 def _passes_over(fleet: FleetView, workload: Workload, after: Mapping[ClusterName, int]) -> bool:
-    """Whether a cluster gets none of its share because it is not healthy just now."""
+    """Whether a cluster gets none of its share because it is not healthy, or cannot be read, just now."""
     empty = (rule.cluster for rule in workload.placement if after.get(rule.cluster) == 0)
     refusals = ((name, target_refusal(fleet, fleet.entries[name])) for name in empty)
-    unwell = [name for name, one in refusals if one is not None and one.code in ("not-healthy", "held-down")]
+    passing = ("not-healthy", "held-down", "inventory-too-old")
+    unwell = [name for name, one in refusals if one is not None and one.code in passing]
     shares = divided(written_total(fleet, workload) or 0, workload, {}, {}) if unwell else {}
     return any(shares.get(name) for name in unwell)
 
