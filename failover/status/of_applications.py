@@ -282,7 +282,8 @@ def of_promises(status: Status, found: list[Outage]) -> Iterator[Condition]:
                 f"schedule {item['name']}: {result}{': ' + item['sentence'] if item['sentence'] else ''}"
             )
             away = bool(found or status.get("moves")) or _failed_back_since(status, item.get("at"))
-            excused = result == "unknown (refused)" or away  # by a guard, or by a region that was away
+            # A guard has refused it, a time window tries again by itself, or a region was away.
+            excused = result in ("unknown (refused)", "unknown (waits)") or away
             excused |= _is_past(status, item)
             severity = INFO if not result.startswith("unknown") else WARN if excused else DEFAULT
             yield Condition.of(

@@ -153,8 +153,9 @@ def test_a_failed_job_that_is_never_repeated_stops_paging(
     )
 
 
-def test_a_check_that_was_missed_while_no_controller_ran_pages_nobody() -> None:
-    row = {"name": "nightly", "job": "report", "next": None, "result": "unknown (missed)", "sentence": ""}
+@pytest.mark.parametrize(("job", "result"), [("report", "unknown (missed)"), ("window", "unknown (waits)")])
+def test_a_job_that_the_calendar_catches_up_on_pages_nobody(job: str, result: str) -> None:
+    row = {"name": "nightly", "job": job, "next": None, "result": result, "sentence": ""}
     assert pages(healthy_fleet() | {"schedules": [row | {"at": at(60)}]}) == set()
 
 
