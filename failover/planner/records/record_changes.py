@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
+from functools import partial
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
@@ -65,11 +66,7 @@ def plan_traffic(
         own = fleet.application_verdicts.get((cluster, application.name))
         return own is None or not own.kind.no_longer_serves or takes_traffic(cluster)
 
-    def may_join(cluster: ClusterName) -> bool:
-        """A cluster that has just stopped answering keeps its verdict for some seconds."""
-        doubted = not DISTRUSTS_PROBES.isdisjoint(fleet.request.overrides)
-        return takes_traffic(cluster) and (doubted or fleet.probes.answers(cluster) is not False)
-
+    may_join = partial(_may_join, fleet, takes_traffic)
     changes: list[tuple[ZoneName, RecordChange]] = []
     served: set[str] = set()
     notes: dict[str, None] = {}
@@ -78,8 +75,7 @@ def plan_traffic(
         if not added & set(name.clusters) and not _publishes_source(fleet, name):
             continue  # it sends no client to a source; other differences are drift, which a repair handles
         if name.zone not in fleet.zones:
-            note = unreadable_beside(fleet, application, name)
-            if note is None:
+            if (note := unreadable_beside(fleet, application, name)) is None:
                 stuck[zone_unreadable(application.name, name.zone)] = None
             else:
                 notes[note] = None
@@ -124,6 +120,12 @@ def plan_traffic(
             default=Fraction(0),
         ),
     )
+
+
+def _may_join(fleet: FleetView, takes_traffic: Callable[[ClusterName], bool], cluster: ClusterName) -> bool:
+    """A cluster that has just stopped answering keeps its verdict for some seconds."""
+    doubted = not DISTRUSTS_PROBES.isdisjoint(fleet.request.overrides)
+    return takes_traffic(cluster) and (doubted or fleet.probes.answers(cluster) is not False)
 
 
 def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
