@@ -16,7 +16,7 @@ from failover.controller.status.document import STATUS_KEY
 from failover.health import DurableHealth, durable, restore
 from failover.model.codec import canonical_json, from_newer
 from failover.model.errors import Conflict, StoreError
-from failover.model.ids import ClusterName, Subject
+from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.inventory import ClusterInventory
 from failover.model.time import Now
 from failover.status.document import Status
@@ -86,7 +86,7 @@ class StatePersistence:
             return None
         status: Status = json.loads(text)
         for row in status.get("applications", ()):
-            context.checks.restore(row["name"], row.get("checks_passed", ()))
+            context.checks.restore(ApplicationName(row["name"]), row.get("checks_passed", ()))
         return status
 
     async def learn_demand(self) -> None:
