@@ -26,7 +26,7 @@ def _comparison(fleet: FleetView, application: Application, part: ApplicationSte
     clients = clients_in(fleet, application)
     ready = {
         (name, one.ref): state.ready
-        for one in workloads
+        for one in application.workloads
         for name in clients.clusters
         if (state := fleet.states.get((name, one.ref))) is not None
     }

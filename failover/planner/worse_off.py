@@ -108,6 +108,7 @@ class Comparison:
     def _serves(self, cluster: ClusterName, *, even_unseen: bool) -> bool:
         needed = (ref for ref, need in self.needs.items() if need.follows_names)
         empty = any(self.ready.get((cluster, ref)) == 0 for ref in needed)
+        empty |= {self.ready.get((cluster, one.ref)) for one in self.application.workloads} == {0}
         unseen = even_unseen and self.probes.is_unseen(cluster)
         return not empty and (unseen or self.probes.serves(cluster, self.application))
 

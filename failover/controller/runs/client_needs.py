@@ -52,10 +52,10 @@ def with_needs(
         if not one.has_single_writer(by_volume=one.ref in single)
     }
     last_ready = {
-        (cluster, ref): state.ready
+        (cluster, one.ref): state.ready
         for cluster, seen in context.observed.inventories.items()
-        for ref in needs
-        if (state := seen.workload(ref)) is not None
+        for one in application.workloads
+        if (state := seen.workload(one.ref)) is not None
     }
     return replace(reading, clients=clients, needs=needs, last_ready=last_ready)
 
