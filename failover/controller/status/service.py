@@ -52,7 +52,7 @@ class ServiceRows:
         for row in status["applications"]:
             self._add(row, empty[row["name"]], now)
         self._began = {key: one for key, one in self._began.items() if now.mono - one[2] <= STARVED_GAP_S}
-        self._lasting &= self._began.keys()
+        self._lasting &= {key for key, one in self._began.items() if one[2] == now.mono}
 
     def _add(self, row: Application, empty: Collection[str], now: Now) -> None:
         checks, name = self._context.checks, ApplicationName(row["name"])
