@@ -29,7 +29,7 @@ Ready = Mapping[tuple[ClusterName, WorkloadRef], int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Comparison:
-    """What is known about one application when its DNS names are to change.
+    """Compares the share of one application's clients that is served before and after a DNS change.
 
     `ready`: the replicas now. `ready_after`: once the names have changed. `overrides`: the rules that a person has named.
     `after_loss`: too few replicas count as well. A planned move has its own rule for them, which allows the baseline replicas.
