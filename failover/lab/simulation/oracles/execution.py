@@ -65,6 +65,8 @@ class CrashAnywhere(Oracle):
         self.last: dict[tuple[str, str], tuple[float, int]] = {}
         self.done: set[tuple[str, str]] = set()
         """Steps that the journal shows as done. A controller that resumes the run must not start them again."""
+        self.raised_from: dict[tuple[str, str], set[tuple[str, int]]] = {}
+        """By cluster and workload: the run and number of each change that other runs have only raised since."""
         self.given_way: set[str] = set()
         """Runs that were asked to stop. What they did may be changed by the superseding run, before they close."""
 
@@ -81,7 +83,7 @@ class CrashAnywhere(Oracle):
                 self.must(not again, event.at, f"{event.entry.run} starts {begun} again, which is done")
             self._apply_entry(event.entry)
         if isinstance(event, trace.Applied) and event.kind == "scale" and isinstance(event.after, int):
-            self.last[event.target, event.workload] = (event.at, event.after)
+            self._note_scale(event, event.after)
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, RunClosed):
             return
         run = self.runs.by_id.get(event.entry.run)
@@ -92,11 +94,21 @@ class CrashAnywhere(Oracle):
             there = self.world.clusters[step.cluster].workloads.get(step.workload)
             # Nothing needs to be sent if the number was right already, or if another client has set it.
             stands = step.field is ScaleField.REPLICAS and there is not None and there.wanted == step.after
+            stands |= (run.id, step.after) in self.raised_from.get((step.cluster, str(step.workload)), ())
             self.must(
                 written == step.after or at < run.at or stands,
                 event.at,
                 f"{event.entry.run} is done: {step.workload} at {step.cluster} was set to {written}, not {step.after}",
             )
+
+    def _note_scale(self, event: trace.Applied, after: int) -> None:
+        """A run that only adds replicas, while it waits for its pods, does not keep the next run from adding more."""
+        key, run = (event.target, event.workload), self.runs.of_intent(event.intent)
+        self.last[key] = (event.at, after)
+        mover = run.id if run is not None else ""
+        earlier = self.raised_from.get(key, ()) if mover else ()
+        kept = {(name, number) for name, number in earlier if name != mover and number < after}
+        self.raised_from[key] = kept | {(mover, after)}
 
     def _apply_entry(self, line: JournalEntry) -> None:
         """Note finished steps. A widened run may start a step again, since its target may have changed."""
