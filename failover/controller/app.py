@@ -94,6 +94,7 @@ class Controller:
     fence_sweep: FenceSweep | None
     notifications: Dispatcher
     conditions: ConditionWatch
+    service: ServiceRows
     persistence: StatePersistence
     listener_causes: Callable[[datetime], Iterable[Cause]]
     name_among_peers: str
@@ -111,7 +112,7 @@ class Controller:
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = BlindnessWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = Comparison(context), Unserved(), Outlook(context)
-        self._service, self._baselines = ServiceRows(context), BaselineKeeper(context)
+        self._baselines = BaselineKeeper(context)
         self._deposed = DeposedWriters(context, self.runner.poke)
         self._schedules = SecondSchedules(context, self.runner.poke)
 
@@ -265,7 +266,7 @@ class Controller:
                 raise
             self.peers.unfit = str(error)  # it still votes, and answers reads
         if (status := await self.persistence.load()) is not None:
-            self._service.continue_from(status)
+            self.service.continue_from(status)
         await self.in_force.load_releases()
 
     # -- one turn ------------------------------------------------------------------------------------------------------
@@ -375,7 +376,7 @@ class Controller:
             notifiers=self.notifications.rows(),
             outlook=self._outlook.row(),
         )
-        self._service.add_to(found)
+        self.service.add_to(found)
         if self.policy.databases:
             found["databases"] = database_rows(self.context)
         if (drills := drills_row(self.context)) is not None:

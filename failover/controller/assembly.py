@@ -42,6 +42,7 @@ from failover.controller.state.leadership import Leadership
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.status.condition_watch import ConditionWatch
+from failover.controller.status.service import ServiceRows
 from failover.controller.watches.blind_causes import Cause
 from failover.health import initial_state
 from failover.model import api
@@ -86,7 +87,7 @@ class Host:
 def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     """A complete controller with `policy` in force. Nothing runs yet."""
     context, pace, alone = _new_context(ports, policy), host.pace, host.alone
-    inbox = Inbox(CheckIntake(context).take)
+    inbox, service = Inbox(CheckIntake(context).take), ServiceRows(context)
     fitness = Fitness(context, host.listener_causes)
     peers = Peers(context, inbox, fitness, every_s=pace.notes_every_s, on_vote=host.on_observation)
     reader, runner = JournalReader(context), Runner(context, lambda: in_force.probes.definitions)
@@ -111,14 +112,13 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     context.own_vantage = lambda: vantage.name
     standby, notifications = Standby(context, reader, peers), Dispatcher(context, ports.sender, pace.tick_s)
     conditions = ConditionWatch(
-        context,
-        status,
-        pace.conditions_every_s,
-        notifications.observe,
-        lambda: controller.election.knows_leader(),
+        context, status, pace.conditions_every_s, notifications.observe, lambda: election.knows_leader()
     )
     persistence = StatePersistence(
         context, status if alone else conditions.fresh_status, alone=alone, pace=pace
+    )
+    election: Election = Election(
+        context, inbox, peers, reader, standby, in_force, persistence, notifications, service
     )
     store_moved = asyncio.Event()
     detaching = Detaching(context, inbox, peers, reader, notifications, host.make_store, store_moved)
@@ -136,7 +136,8 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         fitness=fitness,
         journal_reader=reader,
         standby=standby,
-        election=Election(context, inbox, peers, reader, standby, in_force, persistence, notifications),
+        election=election,
+        service=service,
         vantage=vantage,
         in_force=in_force,
         decider=AutomationLoop(context, pace.reconsider_s, pace.keeps_prepared_s),

@@ -13,6 +13,7 @@ from failover.controller.policy_in_force import PolicyInForce
 from failover.controller.standby import Standby
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
+from failover.controller.status.service import ServiceRows
 from failover.health import restart_warm_up
 from failover.model.errors import StoreDoubt, StoreError
 from failover.model.store_member import LEFT_BEHIND
@@ -35,6 +36,7 @@ class Election:
     in_force: PolicyInForce
     persistence: StatePersistence
     notifications: Dispatcher
+    service: ServiceRows
 
     async def run(self) -> None:
         """Until cancelled. It first reads the fences of all targets that answer soon; the others are compared later."""
@@ -102,6 +104,8 @@ class Election:
         await self.persistence.learn_demand()
         context.note_demand(context.policy)
         await self.persistence.learn_identities()
+        if (status := await self.persistence.stored_status()) is not None:
+            self.service.continue_from(status)
         await self.in_force.load_releases()
         if not reviewed:
             self.compare_with_fences(context.journal.epoch)

@@ -82,11 +82,15 @@ class StatePersistence:
         if kept := await self._read(DATABASES_KEY):
             context.databases.restore(kept, context.now())
         context.add_later_scales()
-        if not (text := await self._read(STATUS_KEY)):
-            return None
-        status: Status = json.loads(text)
-        for row in status.get("applications", ()):
+        status = await self.stored_status()
+        for row in status.get("applications", ()) if status else ():
             context.checks.restore(ApplicationName(row["name"]), row.get("checks_passed", ()))
+        return status
+
+    async def stored_status(self) -> Status | None:
+        """The status that the last leader has stored."""
+        text = await self._read(STATUS_KEY)
+        status: Status | None = json.loads(text) if text else None
         return status
 
     async def learn_demand(self) -> None:

@@ -17,6 +17,8 @@ READ_S = 30.0
 TOLD_S = 60.0
 RESTORING = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
 """The kinds of run whose shortfall shows as missing replicas or as a difference."""
+HARMLESS_IF_INCOMPLETE = ("failback", "prune", "deletion")
+"""Clients that a failback did not bring home stay where they are served. A prune or a deletion only leaves objects behind."""
 AWAITS_PROBES = ("warm-up", "stale-evidence", "still-serving")
 """A run that is halted by these rules needs nobody. If its cluster fails or cannot be judged meanwhile, that pages."""
 RESUME = ("failover resume",)
@@ -148,13 +150,15 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
 
 
 def _needs_a_person(status: Status, run: Run, now: float) -> bool:
-    """Whether an incomplete run pages. Clients that a failback did not bring home stay where they are served.
+    """Whether an incomplete run pages.
 
-    A person's command has just told that person. It pages only after the clusters had time to show whether anything is missing.
+    A person's command has just told that person. It pages once clients fail, or after the clusters had time to show whether
+    anything is missing.
     """
     typed = run["actor"] != "automation" and run["run_kind"] in RESTORING
-    just_told = typed and now - seconds_of(run["closed_at"]) < TOLD_S
-    return not (run["run_kind"] == "failback" or just_told or _is_mended(status, run))
+    failing = any(one.get("failures") for one in status["applications"] if one["name"] in run["applications"])
+    just_told = typed and not failing and now - seconds_of(run["closed_at"]) < TOLD_S
+    return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_mended(status, run))
 
 
 def _supersedes(later: Run, run: Run) -> bool:

@@ -9,6 +9,7 @@ from failover.planner.intended.replica_differences import Starved
 from failover.status.conditions import conditions_of
 from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.controller.test_standby_takeover import a_standby, dies
 from tests.support.policies import NAME, WEB
 from tests.support.twin_fleet import TwinFleet
 
@@ -45,6 +46,40 @@ def test_a_restart_does_not_begin_the_minute_before_the_page_anew() -> None:
         await fleet.clock.sleep(45)
         await fleet.crash()
         fleet.boot()
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=40, step=2)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_standby_that_takes_over_does_not_begin_that_minute_anew() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        leader, standby = a_standby(fleet)
+        await fleet.clock.sleep(30)
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        await fleet.until(
+            lambda: ("clients-fail", "shop") in leader.conditions.conditions, seconds=30, step=1
+        )
+        await fleet.clock.sleep(45)
+        dies(fleet, leader)
+        await fleet.until(lambda: standby.acting, seconds=20)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=30, step=2)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_an_overload_that_moves_to_another_cluster_does_not_begin_that_minute_anew() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await fleet.clock.sleep(30)
+        first, second, *_ = fleet.clusters.values()
+        first.set_replicas(WEB, 1, "kubectl")
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
+        await fleet.clock.sleep(35)
+        first.set_replicas(WEB, 6, "kubectl")
+        second.set_replicas(WEB, 1, "kubectl")
         await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=40, step=2)
         await fleet.stop()
 

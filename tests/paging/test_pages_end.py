@@ -94,6 +94,23 @@ def test_a_halted_run_pages_only_if_it_does_not_go_on_by_itself(rule: str, pagin
     assert pages(status) == paging
 
 
+def test_a_persons_incomplete_run_pages_at_once_if_clients_fail() -> None:
+    status = run(lose(healthy_fleet()), "partial")
+    status["runs"][0].update(actor="ada@desk", closed_at=at(5))
+    failure = {"cluster": "west-1", "cause": "too-few-replicas", "sentence": "2 of 6", "since": at(3)}
+    status["applications"][1]["failures"] = [failure | {"lasting": False}]
+    assert "run-partial" in pages(status)
+
+
+@pytest.mark.parametrize(
+    ("kind", "paging"), [("prune", set()), ("deletion", set()), ("drain", {"run-partial"})]
+)
+def test_objects_that_were_left_behind_page_nobody(kind: str, paging: set[str]) -> None:
+    status = run(healthy_fleet(), "partial", kind=kind)
+    assert "run-partial" in {one.code for one in conditions_of(status, time.time())}
+    assert pages(status) == paging
+
+
 def test_an_incomplete_steering_does_not_page_once_its_region_serves_again() -> None:
     status = run(healthy_fleet(), "partial", kind="steering")
     status["runs"][0]["closed_at"] = at(5)

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 
 from failover.controller.state.checks import NO_CLUSTER
 from failover.controller.state.context import Context
@@ -16,8 +17,20 @@ from failover.status.times import seconds_of
 CHECK_WORDS = {Service.SERVING: "passes", Service.FAILING: "fails", Service.UNVERIFIED: "unknown"}
 STARVED_GAP_S = 20.0
 """A shortage of replicas that is not seen for a moment, as between two runs, keeps its age."""
-RESTART_S = 120.0
-"""So does one that a controller has stored no longer ago than this."""
+HIDDEN_S = 120.0
+"""So does one that cannot be seen for up to this long: no controller is active, or a zone or a cluster cannot be read."""
+
+
+@dataclass(slots=True, kw_only=True)
+class _Shortage:
+    """An application has too few replicas for its clients, in whichever cluster. Times are monotonic seconds.
+
+    `possible_at`: when it was last seen, or could not have been seen.
+    """
+
+    began_at: float
+    seen_at: float
+    possible_at: float
 
 
 class ServiceRows:
@@ -28,22 +41,25 @@ class ServiceRows:
         self._began: dict[tuple[str, str, str], tuple[Beginning, float, float]] = {}
         """By application, cluster and cause: its beginning, as text and in monotonic seconds, and when it was last seen."""
         self._lasting: set[tuple[str, str, str]] = set()
+        self._shortages: dict[str, _Shortage] = {}
 
     def continue_from(self, stored: Status) -> None:
-        """Takes over the age of each shortage of replicas, so that a restart does not begin the wait for its page anew."""
+        """Takes over the age of each shortage of replicas, so that a new controller does not begin the wait for its page anew."""
         now = self._context.now()
-        if abs(now.wall.timestamp() - seconds_of(stored.get("at"))) > RESTART_S:
+        old_s = abs(now.wall.timestamp() - seconds_of(stored.get("at")))
+        if old_s > HIDDEN_S:
             return
         for row in stored.get("applications", ()):
             for one in (one for one in row.get("failures", ()) if one["cause"] == "too-few-replicas"):
                 mono = now.mono - max(0.0, now.wall.timestamp() - seconds_of(one["since"]))
                 began = Beginning(Now(wall=now.wall_of(mono), mono=mono))
                 # It shows again only after the clusters and zones were read.
-                self._began[row["name"], one["cluster"], one["cause"]] = (
-                    began,
-                    mono,
-                    now.mono + STARVED_GAP_S,
+                shown_at = now.mono + STARVED_GAP_S
+                self._began[row["name"], one["cluster"], one["cause"]] = (began, mono, shown_at)
+                shortage = self._shortages.setdefault(
+                    row["name"], _Shortage(began_at=mono, seen_at=now.mono - old_s, possible_at=shown_at)
                 )
+                shortage.began_at = min(shortage.began_at, mono)
 
     def add_to(self, status: Status) -> None:
         now, empty = self._context.now(), defaultdict[str, set[str]](set)
@@ -53,6 +69,28 @@ class ServiceRows:
             self._add(row, empty[row["name"]], now)
         self._began = {key: one for key, one in self._began.items() if now.mono - one[2] <= STARVED_GAP_S}
         self._lasting &= {key for key, one in self._began.items() if one[2] == now.mono}
+        self._forget_shortages(status, now.mono)
+
+    def _forget_shortages(self, status: Status, mono: float) -> None:
+        """A shortage is over once the zones and the application's clusters were read for a while without showing it."""
+        unread = {one["name"] for one in status["clusters"] if one["serves"] and not one["inventory_fresh"]}
+        zones_read = all(zone["readable"] for zone in status["zones"])
+        for row in status["applications"]:
+            hidden = not zones_read or any(place["cluster"] in unread for place in row["clusters"])
+            if hidden and (shortage := self._shortages.get(row["name"])) is not None:
+                shortage.possible_at = max(shortage.possible_at, mono)
+        self._shortages = {
+            name: one
+            for name, one in self._shortages.items()
+            if mono - one.possible_at <= STARVED_GAP_S and mono - one.seen_at <= HIDDEN_S
+        }
+
+    def _shortage_began_at(self, application: str, mono: float) -> float:
+        """Notes that the application has too few replicas now."""
+        known = self._shortages.get(application)
+        began_at = known.began_at if known is not None else mono
+        self._shortages[application] = _Shortage(began_at=began_at, seen_at=mono, possible_at=mono)
+        return began_at
 
     def _add(self, row: Application, empty: Collection[str], now: Now) -> None:
         checks, name = self._context.checks, ApplicationName(row["name"])
@@ -145,6 +183,8 @@ class ServiceRows:
             )
         )
         self._began[key] = (began, mono, now.mono)
+        if cause == "too-few-replicas":
+            mono = self._shortage_began_at(row["name"], now.mono)
         lasting = found.lasting if found else now.mono - mono >= LASTING_S
         # Another cause, such as an empty cluster, may have hidden the failing check until the requests passed again.
         lasting &= found is None or found.recent or key in self._lasting
