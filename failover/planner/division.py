@@ -53,6 +53,8 @@ class Division:
     """Clusters that run it for their API server alone."""
     frozen: frozenset[ClusterName] = frozenset()
     """Clusters that do not get the version."""
+    waits_for: tuple[ClusterName, ...] = ()
+    """Clusters that run more than their share, and cannot be changed now."""
 
     @property
     def serving(self) -> list[ClusterName]:
@@ -71,6 +73,8 @@ class Division:
             return "as many as its autoscaler wants"
         if self.each:
             return f"{self.written} in each cluster"
+        if self.waits_for:
+            return f"{self.written} in all clusters, but {self.total} until a later deploy can change {some(self.waits_for)}"
         if self.standby:
             return f"{self.written} in all clusters, and one for the API server of each that has no share"
         raised = f", raised to {self.total} so that each has one" if self.total > self.written > 0 else ""
@@ -365,6 +369,8 @@ def _settled(
         return replace(item, after={**item.after, **capped})
     item = _without_idle_surplus(fleet, application, item, open_to, least=least)
     resting = _off_rest(fleet, application, item)
+    if waiting := _down_to_their_shares(item, open_to, resting, least=least):
+        return waiting
     if for_clients := _for_clients(fleet, application, item):
         kept = {
             rule.cluster: max(
@@ -374,6 +380,21 @@ def _settled(
         }
         item = replace(item, after=_less(item, open_to, kept, least=least))
     return replace(item, after=_less(item, open_to, resting, least=least))
+
+
+def _down_to_their_shares(
+    item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
+) -> Division | None:
+    """The division if a surplus stands in clusters that the deploy cannot change. The others keep their shares, for their own clients."""
+    if not item.written or sum(item.after.values()) <= item.written:
+        return None
+    shares = resting or divided(item.written, item.workload, item.before, {})
+    fuller = sorted(
+        name for name, count in item.after.items() if name not in open_to and count > shares.get(name, 0)
+    )
+    after = _less(item, open_to, shares, least=least)
+    too_many = sum(after.values()) > item.written
+    return replace(item, after=after, waits_for=tuple(fuller)) if fuller and too_many else None
 
 
 def _for_clients(fleet: FleetView, application: Application, item: Division) -> dict[ClusterName, int]:
@@ -426,6 +447,7 @@ def _pressure(rule: PlacementRule, replicas: int) -> tuple[int, float]:
 def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Division]) -> Iterator[str]:
     """Says which defaults apply, why clusters stay empty, and which of them are torn afterwards."""
     yield from dict.fromkeys(note for item in divisions for note in item.notes)
+    yield from (f"{item.workload.ref} is to run {item.meaning}" for item in divisions if item.waits_for)
     yield from new_nodes_note([item.on_new_nodes for item in divisions])
     by_default = [
         item

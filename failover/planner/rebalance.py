@@ -7,6 +7,8 @@ application leaves its record sets first, and is emptied after their old TTL.
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from fractions import Fraction
+from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
@@ -17,6 +19,7 @@ from failover.model.steps import Phase, Step
 from failover.model.text import some
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
+from failover.planner.intended.overload import needed_replicas
 from failover.planner.losses import Loss, PlacementRequest, Targets, asked_by, candidates
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.adapter import problem_of
@@ -64,7 +67,11 @@ def plan_rebalance(
     fleet: FleetView, applications: tuple[Application, ...], free: FreeCapacity, targets: Targets, moves: int
 ) -> list[ApplicationSteps]:
     """One part for each application: the replicas that move, at most `moves` in all, or why it is left out."""
-    refusals = {one.name: refusal for one in applications if (refusal := _not_now(fleet, one)) is not None}
+    refusals = {
+        one.name: refusal
+        for one in applications
+        if (refusal := _not_now(fleet, one) or _prepared(fleet, one))
+    }
     moving = [one for one in applications if one.name not in refusals]
     groups, savepoint = [group for one in moving for group in groups_of(fleet, one)], free.savepoint()
     opening = open_preferred(fleet, groups, free, targets, moves)
@@ -139,22 +146,13 @@ def _all_changes(
 def _sparing_short_clusters(
     fleet: FleetView, case: PlacementRequest, changes: tuple[Change, ...]
 ) -> tuple[Change, ...]:
-    """Takes no replica from a cluster that keeps its clients, and already has less than two thirds of what they need.
-
-    The clusters that would grow most get fewer instead.
-    """
+    """Takes no replica that a cluster needs for the clients that it keeps. The clusters that would grow most get fewer instead."""
     rows = {one.cluster: one for one in changes if one.workload.ref == case.workload.ref}
     if all(one.more >= 0 for one in rows.values()):
         return changes
-    application, running = case.application, {name: one.state.wanted for name, one in rows.items()}
-    need = need_of(fleet, application, case.workload)
-    needed = service(clients_in(fleet, application), need, running, floor=application.floor).needed
-    for name in (
-        name for name in sorted(needed.keys() & rows.keys()) if running[name] < LEAST_READY * needed[name]
-    ):
+    for name, least in sorted(_least_for_clients(fleet, case, rows).items()):
         while (
-            0 < rows[name].after < running[name]
-            and (most := max(rows.values(), key=lambda one: one.more)).more > 0
+            0 < rows[name].after < least and (most := max(rows.values(), key=lambda one: one.more)).more > 0
         ):
             reason = f"{name} needs its replicas for its share of the clients"
             for one, step in ((rows[name], 1), (most, -1)):
@@ -162,6 +160,29 @@ def _sparing_short_clusters(
                     one, after=one.after + step, reason=reason, rule="capacity-floor", would_change=""
                 )
     return tuple(rows[one.cluster] if one.workload.ref == case.workload.ref else one for one in changes)
+
+
+def _least_for_clients(
+    fleet: FleetView, case: PlacementRequest, rows: Mapping[ClusterName, Change]
+) -> dict[ClusterName, int]:
+    """The replicas that each cluster keeps, so that `status` does not find it overloaded afterwards.
+
+    For example, two clusters with 6 replicas each get half of the clients each. Weights of 5 and 1 leave them 8 and 4, not 10 and 2.
+    """
+    application, clients = case.application, clients_in(fleet, case.application)
+    running = {name: one.state.wanted for name, one in rows.items()}
+    now = service(clients, need_of(fleet, application, case.workload), running, floor=application.floor)
+    if not now.needed:
+        return {}
+    shares = clients.resting_shares({name: one.after for name, one in rows.items()})
+    usual = {**now.ready, **fleet.snapshot.usual.get((application.name, case.workload.ref), {})}
+    afterwards = needed_replicas(sum(now.needed.values(), Fraction()), usual, shares, shares)
+    return {
+        name: count
+        if count < LEAST_READY * now.needed.get(name, 0)
+        else min(count, ceil(LEAST_READY * afterwards.get(name, 0)))
+        for name, count in running.items()
+    }
 
 
 def _beside_probe(change: Change, after: Replicas) -> Change:
@@ -230,6 +251,28 @@ def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
         overridable=True,
     )
     return None if fleet.overridden(refusal) else refusal
+
+
+def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
+    """Refuses while prepared replicas run. They would be divided too, and their removal would leave another division than the plan's."""
+    holding = sorted(
+        {
+            rule.cluster
+            for workload in application.workloads
+            for rule in workload.placement
+            if application.name in fleet.snapshot.suspected and fleet.spare(rule.cluster, workload.ref)
+        }
+    )
+    refusal = Refusal(
+        code="incident",
+        sentence=(
+            f"replicas of {application.name} that were prepared for a loss still run in {some(holding)}. Rebalancing waits "
+            f"until the controller removes them; `failover sync {application.name}` removes them now"
+        ),
+        application=application.name,
+        overridable=True,
+    )
+    return refusal if holding and not fleet.overridden(refusal) else None
 
 
 def _cases(fleet: FleetView, application: Application, targets: Targets) -> list[PlacementRequest]:

@@ -8,7 +8,7 @@ import pytest
 from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Strategy
+from failover.model.policy import PlacementRule, Strategy
 from failover.model.schedule import Window
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
@@ -81,6 +81,21 @@ def test_a_cluster_that_ends_with_nothing_leaves_its_names_first() -> None:
     release = next(step for step in made.steps if isinstance(step, ScaleStep) and step.cluster == EAST)
     waits = {step.id: step for step in made.steps if step.kind == "wait"}
     assert set(release.needs) <= set(waits), "the old answer is gone before the cluster is emptied"
+
+
+def test_a_cluster_keeps_two_thirds_of_the_replicas_that_its_clients_need() -> None:
+    rules = (PlacementRule(cluster=EAST, weight=7), *placed("north", "west"))
+    world = World(applications=[application(workloads=(workload(clusters=rules),))])
+    assert totals(rebalance(world)) == {"east": (6, 10), "north": (6, 4), "west": (6, 4)}
+    by_weight = rebalance(world, overrides=frozenset({"capacity-floor"}))
+    assert totals(by_weight) == {"east": (6, 14), "north": (6, 2), "west": (6, 2)}
+
+
+def test_a_cluster_that_has_served_its_clients_with_few_replicas_needs_no_more() -> None:
+    rules = (PlacementRule(cluster=EAST, weight=7), *placed("north", "west"))
+    world = World(applications=[application(workloads=(workload(clusters=rules),))])
+    world.hold("east", state(ref(), 10)).hold("north", state(ref(), 6)).hold("west", state(ref(), 2))
+    assert totals(rebalance(world)) == {"east": (10, 14), "north": (6, 2), "west": (2, 2)}
 
 
 def test_what_runs_above_a_maximum_moves_where_there_is_room() -> None:

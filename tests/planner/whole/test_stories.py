@@ -389,3 +389,22 @@ def test_replicas_that_wait_for_new_nodes_have_used_that_room() -> None:
     )
     made = plan(replace(snapshot, inventories=waiting), stage.policy, stage.request(RunKind.EVACUATION, EAST))
     assert (made.applications[0].replaced, made.applications[0].unplaced) == (1, 2)
+
+
+def test_a_rebalancing_waits_until_prepared_replicas_are_gone() -> None:
+    stage = shop(WEB).start()
+    stage.prepare(EAST)
+    assert left_out(stage.rebalance()) == "incident"
+    stage.end_preparation()
+    assert not left_out(stage.rebalance())
+
+
+def test_a_deploy_takes_no_surplus_of_an_unreachable_cluster_from_the_others() -> None:
+    stage = shop(WEB).start().set(WEST, 6).set(EAST, 3)
+    stage.kinds[WEST] = VerdictKind.CONTROL_PLANE_DOWN
+    made = stage.deploy()
+    assert stage.table() == {EAST: (2,), NORTH: (2,), WEST: (6,)}
+    assert "6 in all clusters, but 10 until a later deploy can change west" in notes(made)
+    del stage.kinds[WEST]
+    stage.deploy()
+    assert stage.table() == dict.fromkeys(THREE, (2,))
