@@ -61,9 +61,31 @@ class Comparison:
             }
             before = replace(self.clients, names=names)
             after = before.after([(zone, change)])
-            if after.known and (refusal := self._compare(change.after.label, before, after)) is not None:
+            label = change.after.label
+            if after.known and (
+                refusal := self._compare(label, before, after) or self._last_resort(label, before, after)
+            ):
                 return refusal
         return None
+
+    def _last_resort(self, label: str, before: Clients, after: Clients) -> Refusal | None:
+        """Refuses to switch off a secondary that serves while the primary fails: the provider may have sent all clients there."""
+        leaving = sorted(
+            name for name in before.secondaries - after.secondaries if self._serves(name, even_unseen=True)
+        )
+        staying = sorted({*after.shares({}), *after.secondaries}) if leaving else []
+        if not staying or not all(map(self._fails, staying)):
+            return None
+        return Refusal(
+            code="capacity-floor",
+            sentence=(
+                f"{label} would lose its secondary {', '.join(leaving)}, while probes of {', '.join(staying)} fail. "
+                "The provider may have sent all clients to the secondary"
+            ),
+            evidence=tuple(staying),
+            application=self.application.name,
+            overridable=True,
+        )
 
     def _compare(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Only evidence refuses: a cluster that loses clients counts if it is seen to serve, one that gains some unless it is seen to fail.

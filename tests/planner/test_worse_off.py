@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from failover.model.ids import RegionName, VantageName
-from failover.model.members import Resting
+from failover.model.members import Member, Resting, Routing
 from failover.model.observation import Outcome
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage, VantageEntry
@@ -195,3 +195,24 @@ def test_a_cluster_that_awaits_its_failback_returns_after_a_loss_unless_its_weig
         EAST, state(ref(), 2)
     )
     assert published(world.lose(EAST)) == expected
+
+
+@pytest.mark.parametrize(("primary", "refused"), [(OK, False), (REFUSED, True)])
+def test_a_secondary_stays_on_while_its_primary_fails(primary: Outcome, refused: bool) -> None:
+    world = probed(fleet(), EAST, VerdictKind.HEALTHY, primary, primary)
+    (shop,), values = world.applications, published_values(world.entries)
+    pair = records(address(EAST), address(WEST))
+    members = tuple(Member(value=one, records=(), secondary=one == address(WEST)) for one in pair.values)
+    before = replace(pair, routing=Routing.FAILOVER, weights=(1, 1), members=members)
+    after = replace(before, weights=tuple(int(not one.secondary) for one in members))
+    comparison = Comparison(
+        application=shop,
+        clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE),
+        needs={},
+        probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
+        ready={},
+        ready_after={},
+        after_loss=False,
+    )
+    refusal = comparison.refusal([(ZONE, RecordChange(before=before, after=after))])
+    assert (refusal is not None and "would lose its secondary west" in refusal.sentence) is refused

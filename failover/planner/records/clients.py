@@ -88,6 +88,19 @@ class Clients:
         )
 
     @property
+    def secondaries(self) -> frozenset[ClusterName]:
+        """The clusters whose secondary record is on. The provider sends clients there if its health check of the primary fails."""
+        return frozenset(
+            one
+            for name, held in self.names.items()
+            if held.routing in (Routing.FAILOVER, Routing.SWITCHED)
+            for value in held.values
+            if held.is_standby(value) and held.weight_of(value)
+            for one in self.clusters
+            if canonical_value(name.record_type, value) in self.values.get((name.record_type, one), ())
+        )
+
+    @property
     def has_raised_standby(self) -> bool:
         """Whether a weighted name sends clients to a member whose owner gives it weight 0."""
         weighted = (held for held in self.names.values() if held.routing is Routing.WEIGHTED)
