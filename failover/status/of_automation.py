@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from failover.model.text import capitalised, counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
-from failover.status.document import Cluster, Pause, Run, Status
+from failover.status.document import Application, Cluster, Pause, Run, Status
 from failover.status.of_members import copy_trouble
 from failover.status.outages import MOVES_AWAY, OPEN, domains_of
 from failover.status.table import UNLISTED_NOTICE
@@ -153,12 +153,21 @@ def _needs_a_person(status: Status, run: Run, now: float) -> bool:
     """Whether an incomplete run pages.
 
     A person's command has just told that person. It pages once clients fail, or after the clusters had time to show whether
-    anything is missing.
+    anything is missing. A deploy that has left out only other objects than replicas is a warning.
     """
     typed = run["actor"] != "automation" and run["run_kind"] in RESTORING
-    failing = any(one.get("failures") for one in status["applications"] if one["name"] in run["applications"])
+    applications = [one for one in status["applications"] if one["name"] in run["applications"]]
+    failing = any(one.get("failures") for one in applications)
+    if run["run_kind"] == "deploy" and not failing and all(map(_has_its_replicas, applications)):
+        return False
     just_told = typed and not failing and now - seconds_of(run["closed_at"]) < TOLD_S
     return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_mended(status, run))
+
+
+def _has_its_replicas(application: Application) -> bool:
+    intended = application.get("intended")
+    wanted = max(application["wanted"], intended["replicas"] if intended else 0)
+    return application["ready"] >= wanted and not application.get("unread")
 
 
 def _supersedes(later: Run, run: Run) -> bool:

@@ -111,6 +111,16 @@ def test_objects_that_were_left_behind_page_nobody(kind: str, paging: set[str]) 
     assert pages(status) == paging
 
 
+def test_an_incomplete_deploy_pages_only_while_replicas_are_missing() -> None:
+    status = run(healthy_fleet(), "partial", kind="deploy")
+    for application in status["applications"]:
+        application["ready"] = application["wanted"]
+    assert "run-partial" in {one.code for one in conditions_of(status, time.time())}
+    assert pages(status) == set()
+    status["applications"][1]["ready"] -= 1
+    assert "run-partial" in pages(status)
+
+
 def test_an_incomplete_steering_does_not_page_once_its_region_serves_again() -> None:
     status = run(healthy_fleet(), "partial", kind="steering")
     status["runs"][0]["closed_at"] = at(5)
