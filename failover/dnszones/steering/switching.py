@@ -22,12 +22,15 @@ class Switched:
 def switched(after: RecordSet, records: Sequence[RoutingRecord], memory: Memory, off_check: str) -> Switched:
     """`records`, `memory`: as the zone holds them. A member that somebody has overwritten stays as it is, with its lines.
 
-    So does the member of a cluster that has left the policy while it was off: only its TXT line holds its owner's weight.
+    So does the member of a cluster that has left the policy while it was off: only its TXT lines, for A and for AAAA, hold its
+    owner's weights.
     """
     present, resting = {one.key: one for one in records}, {one.value: one for one in after.resting}
     found: dict[tuple[str, str], RoutingRecord] = {}
-    departed = (own for one in after.members if one.foreign for own in one.records)
-    lines = [line for own in departed if (line := memory.get((own.record_type, own.identifier)))]
+    of_clusters = {
+        (own.record_type, own.identifier) for one in after.members if not one.foreign for own in one.records
+    }
+    lines = [line for key, line in memory.items() if key in present and key not in of_clusters]
     for member in (one for one in after.members if not one.foreign):
         remembered = resting.get(member.value)
         for own in member.records:
