@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from failover.model.ids import ClusterName
 from failover.model.reasons import Refusal
-from failover.model.replication import FRESH_S, MemberRole
+from failover.model.replication import ELECTION_S, FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
 from failover.planner.databases.deposed import beyond_history, owed_fences
@@ -17,7 +17,7 @@ from failover.planner.databases.writer_steps import name_change
 PATIENCE_S = 30.0
 """A restart of an instance is over sooner."""
 MOVE_S = 50.0
-"""A demotion and a promotion together are over sooner."""
+"""A demotion and a promotion together are over sooner. So is the choice of a new instance within the writer's cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -135,6 +135,9 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
             if found.manual
             else f"does not answer as one ({found.silence(writer)})"
         )
+    if state.may_be_electing(now) and state.silent_s(now) >= MOVE_S and _is_seen_without_writer(found):
+        yield _slow_election(found)
+        return
     if early or not (lost or stopped or _is_seen_without_writer(found)):
         summary = f"the writer of {found.name} cannot be seen"
         yield Finding(
@@ -165,6 +168,15 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         commands=commands,
         pages=True,
     )
+
+
+def _slow_election(found: Situation) -> Finding:
+    summary = f"database {found.name} has no writer"
+    sentence = (
+        f"{summary} for over {MOVE_S:.0f} s. Its instances at {found.state.writer} may still choose a new one, so no copy is "
+        f"promoted in the first {ELECTION_S:.0f} s. Look at them."
+    )
+    return Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
 def _forked_copies(found: Situation) -> list[ClusterName]:
