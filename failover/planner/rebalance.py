@@ -154,12 +154,17 @@ def _sparing_short_clusters(
         while (
             0 < rows[name].after < least and (most := max(rows.values(), key=lambda one: one.more)).more > 0
         ):
-            reason = f"{name} needs its replicas for its share of the clients"
-            for one, step in ((rows[name], 1), (most, -1)):
+            for one in (replace(rows[name], after=rows[name].after + 1), replace(most, after=most.after - 1)):
                 rows[one.cluster] = replace(
-                    one, after=one.after + step, reason=reason, rule="capacity-floor", would_change=""
+                    one, reason=_for_clients(one), rule="capacity-floor", would_change=""
                 )
     return tuple(rows[one.cluster] if one.workload.ref == case.workload.ref else one for one in changes)
+
+
+def _for_clients(change: Change) -> str:
+    if change.more < 0:
+        return f"gives {-change.more}: its share of the clients needs the rest"
+    return "each cluster keeps what its share of the clients needs"
 
 
 def _least_for_clients(

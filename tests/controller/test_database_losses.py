@@ -220,13 +220,20 @@ def test_under_approve_the_promotion_waits_with_the_applications_beside_it() -> 
     play(story, with_cart(database_policy(**UNFENCED), beside=False, mode=Mode.APPROVE))
 
 
-def test_a_failover_inside_a_member_pages_nobody_and_a_fork_under_the_copy_is_named() -> None:
+@pytest.mark.parametrize(("seconds", "pages"), [(40, 0), (90, 1)])
+def test_a_failover_inside_a_member_pages_only_if_slow_and_a_fork_under_the_copy_is_named(
+    seconds: int, pages: int
+) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.orders.members[NORTH].instances, fleet.faults(NORTH).crashed = 2, True
-        await fleet.clock.sleep(90)
+        await fleet.clock.sleep(seconds)
         fleet.orders.elect(NORTH, loses=20)
         await fleet.clock.sleep(45)
-        assert (fleet.log.pages, actions(fleet), set(fleet.conditions())) == ([], [], {"copy-diverged"})
+        assert (len(fleet.log.pages), actions(fleet), set(fleet.conditions())) == (
+            pages,
+            [],
+            {"copy-diverged"},
+        )
 
     play(story, database_policy(promote=Promote.WHEN_FENCED))
 

@@ -272,7 +272,7 @@ def test_a_sync_is_offered_only_once_there_is_capacity_for_the_missing_replicas(
 def test_a_rebalancing_takes_no_replica_from_a_cluster_that_has_too_few_for_its_clients() -> None:
     stage = shop(18).set(NORTH, 3).set(WEST, 9)
     edited(stage, rules=(PlacementRule(cluster=EAST, weight=7), *placed(NORTH, WEST))).rebalance(moves=20)
-    assert running(stage) == {EAST: 13, NORTH: 3, WEST: 2}
+    assert running(stage) == {EAST: 12, NORTH: 3, WEST: 3}
 
 
 @pytest.mark.parametrize(("left", "published"), [(2, {EAST, WEST}), (3, set(THREE))])
