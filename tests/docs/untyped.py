@@ -51,9 +51,6 @@ RUN_ELSEWHERE = {
         "skopeo copy --all docker://gcr.io/etcd-development/etcd:v3.6.8 docker://registry.example/etcd:v3.6.8",
     ),
     "CI itself runs it.": ("make install", "make check", "make test", "make test-all", "make simulate"),
-    "It takes hours. CI types the same command with 200 seeds.": (
-        "failover simulate --seeds 752219570..752224569",
-    ),
     "It runs the tests that do not fit into CI.": ("make test-long", "make e2e"),
     "It needs root. tests/install/test_rig_by_hand.py types it.": (
         "make e2e-up",
