@@ -153,7 +153,7 @@ def _needs_a_person(status: Status, run: Run, now: float) -> bool:
     """Whether an incomplete run pages.
 
     A person's command has just told that person. It pages once clients fail, or after the clusters had time to show whether
-    anything is missing. A deploy that has left out only other objects than replicas is a warning.
+    anything is missing. An incomplete deploy only warns while all replicas are ready and no client fails.
     """
     typed = run["actor"] != "automation" and run["run_kind"] in RESTORING
     applications = [one for one in status["applications"] if one["name"] in run["applications"]]

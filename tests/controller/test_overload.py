@@ -86,6 +86,24 @@ def test_an_overload_that_moves_to_another_cluster_does_not_begin_that_minute_an
     run_virtual(story())
 
 
+def test_a_zone_that_cannot_be_read_for_a_while_does_not_begin_that_minute_anew() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await fleet.clock.sleep(30)
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
+        primary = fleet.zones["example-test"].primary
+        primary.stopped = True
+        await fleet.until(lambda: "clients-fail" not in told(fleet)[1], seconds=50, step=1)
+        await fleet.clock.sleep(55)
+        primary.stopped = False
+        await fleet.until(lambda: "clients-fail" in told(fleet)[1], seconds=40, step=1)
+        assert told(fleet)[1]["clients-fail"] == "page"
+        await fleet.stop()
+
+    run_virtual(story())
+
+
 def test_a_dns_name_that_has_lost_two_of_three_clusters_pages_until_a_sync() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()

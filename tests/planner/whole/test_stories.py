@@ -395,6 +395,7 @@ def test_a_rebalancing_waits_until_prepared_replicas_are_gone() -> None:
     stage = shop(WEB).start()
     stage.prepare(EAST)
     assert left_out(stage.rebalance()) == "incident"
+    assert not left_out(stage.plan(RunKind.REBALANCE, by_person=True, overrides=("incident",)))
     stage.end_preparation()
     assert not left_out(stage.rebalance())
 
