@@ -20,6 +20,7 @@ class Suite(StrEnum):
 
 
 _SCENARIO = "lab/test_scenarios.py::test_a_scenario_ends_as_expected_and_prints_one_report"
+_STORY = "simulation/test_seeds.py::test_what_once_failed_holds"
 _CHURN = "kube/test_following.py::test_after_churn_and_every_fault_the_table_equals_a_list"
 
 LONG = (
@@ -47,10 +48,14 @@ LONG = (
     "remote/test_switch_commands.py",
     "remote/test_zone_commands.py::test_a_viewer_discovers_a_name",
     "servers/argo_rollouts/",
+    "simulation/replicated/test_replicated.py::test_a_store_that_acts_on_after_an_unknown_append",
     "simulation/test_databases.py::test_a_crash_at_any_point",
     "simulation/test_oracles_bite.py",
     "simulation/test_seeds.py::test_a_world_that_lasts_longer",
-    "simulation/test_seeds.py::test_what_once_failed_holds[1104-",
+    *(
+        f"{_STORY}[{seed}-"
+        for seed in (1104, 175727837, 175730087, 377602802, 377603826, 559195654, 662904215, 713548541)
+    ),
 )
 NODES = ("e2e/", "install/")
 LABS = (
@@ -98,7 +103,7 @@ COMPUTE_FOR_LONG = (
     "quality/",
     "simulation/replicated/",
     "simulation/test_scenarios.py",
-    "simulation/test_seeds.py::test_what_once_failed_holds",
+    _STORY,
 )
 QUICK = (
     "docs/test_pages.py::test_every_",

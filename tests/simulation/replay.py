@@ -11,11 +11,12 @@ from pathlib import Path
 from failover.lab.simulation.sweep import sweep
 
 SAMPLE = 25
+LEAST_STEP = 5
 
 
 def sample(digests: list[str]) -> list[str]:
-    """So many lines, evenly from the whole sweep."""
-    return digests[:: max(1, len(digests) // SAMPLE)]
+    """About `SAMPLE` lines, evenly from the whole sweep. Of a small sweep, every fifth line."""
+    return digests[:: max(LEAST_STEP, len(digests) // SAMPLE)]
 
 
 def main() -> int:
