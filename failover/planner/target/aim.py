@@ -107,7 +107,7 @@ def shrunk(
         idle = (expecting | unlisted_but_needed(fleet, application, target)).difference(reached)
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
             follows = idle and need_of(fleet, application, target.workload).follows_names
-            give_back(fleet, application, target, idle if follows else (), making_room)
+            give_back(fleet, application, target, reached, idle if follows else (), making_room)
     keep_whole(fleet, application, targets, published)
     return targets
 

@@ -170,11 +170,13 @@ def give_back(
     fleet: FleetView,
     application: Application,
     target: Target,
+    reached: Collection[ClusterName],
     idle: Collection[ClusterName],
     making_room: Collection[ClusterName] = (),
 ) -> None:
-    """Removes the substitutes that the total does not need. `idle`: clusters that no client reaches, although they should.
+    """Removes the substitutes that the total does not need.
 
+    `reached`: clusters that get clients. `idle`: clusters that no client reaches, although they should.
     `making_room`: clusters in which another workload waits for room. There it gives back down to its floor, and waits in turn.
     """
     rows, goal = target.replicas, target.goal
@@ -196,7 +198,7 @@ def give_back(
         goal[name] -= min(useless[name], goal[name] - rows.at(name).resting)
     ours = [name for name in ours if name not in idle]
     weights = client_weights(fleet, application, target)
-    excess = _empty_opened(target, ours, excess)
+    excess = _empty_opened(target, ours, excess, reached)
     _remove(target, ours, excess, weights)
     if making_room:
         floor = (
@@ -226,11 +228,20 @@ def client_weights(fleet: FleetView, application: Application, target: Target) -
     return {name: float(share) for name, share in shares.items()} or by_placement
 
 
-def _empty_opened(target: Target, clusters: Collection[ClusterName], excess: int) -> int:
-    """Empties clusters in which the workload does not rest, as far as the excess covers each. Returns the rest of it."""
+def _empty_opened(
+    target: Target, clusters: Collection[ClusterName], excess: int, reached: Collection[ClusterName]
+) -> int:
+    """Empties clusters in which the workload does not rest, as far as the excess covers each. Returns the rest of it.
+
+    A cluster that gets clients is emptied only after those that get none. For example, an aborted switch of a database leaves replicas
+    beside a standby database, which cannot take over the clients of the cluster beside the writer.
+    """
     groups = {rule.cluster: rule.group for rule in target.workload.placement}
-    for name in sorted(clusters, key=lambda name: (-groups[name], name)):
-        if not target.replicas.at(name).resting and target.goal[name] <= excess:
+    opened = [name for name in clusters if not target.replicas.at(name).resting]
+    for name in sorted(opened, key=lambda name: (name in reached, -groups[name], name)):
+        if name in reached and any(target.goal[other] for other in opened if other not in reached):
+            break
+        if target.goal[name] <= excess:
             excess, target.goal[name] = excess - target.goal[name], 0
     return excess
 
