@@ -1,14 +1,19 @@
 """The controller shows the target, reaches it, and keeps clients from waiting for busy API servers. The twins are the witnesses."""
 
+from dataclasses import replace
+
+import pytest
+
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas, GuardSettings
+from failover.model.journal import RunState
 from failover.model.policy import OnShortage
 from failover.status.conditions import conditions_of
 from failover.status.off_target import intended_beside_ready
 from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
-from tests.support.policies import NAME, WEB
+from tests.support.policies import NAME, WEB, policy
 from tests.support.twin_fleet import TwinFleet
 
 
@@ -85,6 +90,45 @@ def test_a_person_who_sets_our_number_again_before_any_inventory_sets_the_baseli
         await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
         await ended(fleet)
         assert wanted(fleet) == [9, 6, 6]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(("kind", "after"), [("drain", [15, 9, 0]), ("failback", [15, 6, 6])])
+def test_a_person_who_scales_up_during_a_run_keeps_that_number_and_the_run_ends(
+    kind: str, after: list[int]
+) -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet(applications=(replace(policy().applications[0], floor=100),))
+        await start(fleet, "drain", domain="region/west")
+        if kind == "failback":
+            await ended(fleet)
+            await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        addresses = 2 if kind == "drain" else 3
+        await fleet.until(lambda: len(fleet.addresses("example-test", NAME)) == addresses, seconds=60)
+        assert not runs(fleet)[-1].state.final
+        fleet.clusters["north-1"].set_replicas(WEB, 15, "kubectl")
+        await ended(fleet)
+        assert (runs(fleet)[-1].state, wanted(fleet)) == (RunState.DONE, after)
+        await fleet.clock.sleep(40)
+        assert told(fleet) == ("OK", {})
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(("replicas", "warns"), [(1, True), (4, False)])
+def test_a_failback_warns_of_a_baseline_that_was_lowered_far(replicas: int, warns: bool) -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await start(fleet, "drain", domain="region/west")
+        await ended(fleet)
+        fleet.clusters["west-1"].set_replicas(WEB, replicas, "kubectl")
+        await fleet.clock.sleep(15)
+        await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        notes = " ".join(runs(fleet)[-1].plan.applications[0].notes)
+        assert (f"in west-1 was lowered from 6 to {replicas} replicas" in notes) == warns
         await fleet.stop()
 
     run_virtual(story())

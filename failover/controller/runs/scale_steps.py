@@ -14,6 +14,7 @@ from failover.controller.runs.send import Effect
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import NO_READING, ReadinessReading
+from failover.execution.guards.scale_rules import is_same_object
 from failover.execution.runs.step_gate import TARGET_ERROR, retry_order, stops_a_writer
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.changes import Intent, ScaleChange
@@ -21,8 +22,9 @@ from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
 from failover.model.journal import Entry, Run, StepFailed
-from failover.model.plan import releases_stuck
+from failover.model.plan import RunKind, releases_stuck
 from failover.model.reasons import Refusal
+from failover.model.replica_owner import Owner, SeenNumber, owner_of
 from failover.model.steps import Phase, ScaleField, ScaleStep, is_shed
 
 
@@ -178,9 +180,28 @@ class ScaleSteps:
                 events.append(done(step.id, f"{step.cluster} is lost as well and takes no more replicas"))
             elif releases_stuck(step, run.plan) and state.ready > step.after:
                 events.append(done(step.id, f"{state.ready} replicas are ready by now, and stay"))
+            elif self._was_raised_by_a_person(run, step, state):
+                events.append(
+                    done(step.id, f"a person has set {value} replicas since the plan, and they stay")
+                )
             else:
                 wanted.append((step, self._change(step, state, value)))
         return wanted, events
+
+    def _was_raised_by_a_person(self, run: Run, step: ScaleStep, state: WorkloadState) -> bool:
+        """Whether a person has scaled up a workload whose replacement replicas this step would remove.
+
+        That number is the cluster's baseline now, so the cluster has no replacement replicas any more. A removal that has begun goes on.
+        """
+        gives_back = run.plan.run_kind in (RunKind.FAILBACK, RunKind.SYNC) and step.phase is Phase.RELEASE
+        raised = step.field is ScaleField.REPLICAS and 0 < step.after < step.before < state.wanted
+        record = self._context.history.moves.records.get(step.workload, {}).get(step.cluster)
+        if not (gives_back and raised) or record is None:
+            return False
+        if any(run.steps[one.id].intent is not None for one in run.plan.scales if is_same_object(one, step)):
+            return False
+        seen = SeenNumber.replicas_of(state, self._context.now().wall)
+        return owner_of(seen, record.set_to, record.replicas_write) is Owner.PERSON
 
     def _change(self, step: ScaleStep, state: WorkloadState, value: int) -> ScaleChange:
         autoscaler = state.autoscaler if step.field is ScaleField.AUTOSCALER_MIN else None

@@ -52,7 +52,11 @@ def capacity_floor_refusal(
         staying = [row for row in rows if row.workload == ref and row.after > 0 and row.cluster not in left]
         if (only and ref not in only) or not any(row.workload == ref for row in rows):
             continue
-        ready = {row.cluster: _ready_replicas(row, need, situation) for row in staying if counts(row.cluster)}
+        ready = {
+            row.cluster: _ready_replicas(row, need, situation, shrinks=row.cluster == without)
+            for row in staying
+            if counts(row.cluster)
+        }
         after = service(reading.clients.after(changes), need, ready, floor=application.floor)
         demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
         if after.capacity * 100 < application.floor * demand:
@@ -137,12 +141,18 @@ def _reached_since_failure(cluster: ClusterName, situation: GuardContext) -> boo
     return failed is None or (succeeded is not None and failed <= succeeded)
 
 
-def _ready_replicas(row: Placement, need: Need, situation: GuardContext) -> int:
-    """Ready replicas of a row, without those that the run is about to remove; 0 if they could not be read."""
+def _ready_replicas(row: Placement, need: Need, situation: GuardContext, *, shrinks: bool) -> int:
+    """Ready replicas of a row, without those that the run is about to remove; 0 if they could not be read.
+
+    Replicas that a person has added since the plan have raised the baseline and the demand, so they count too.
+    `shrinks`: the change in question is in this cluster.
+    """
     ready = _ready(row, situation)
     if not isinstance(ready, int):
         return 0
-    return ready if need.autoscaled else min(row.after, ready)
+    baseline = need.resting.get(row.cluster, 0)
+    staying = baseline if baseline > max(row.before, row.after) and not shrinks else row.after
+    return ready if need.autoscaled else min(staying, ready)
 
 
 def _unknown(row: Placement, situation: GuardContext) -> str:

@@ -72,7 +72,7 @@ def plan_failback(
         mode=application.mode,
         left_out=refusal,
         notes=(
-            *(note for target in targets.values() for note in notes_of(fleet, target)),
+            *(note for target in targets.values() for note in notes_of(fleet, application, target)),
             *(
                 warning_of(target.workload, home)
                 for target in targets.values()

@@ -2,10 +2,12 @@
 
 from collections.abc import Iterator
 
+from failover.model.ids import ClusterName
 from failover.model.plan import Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
+from failover.planner.harm import LEAST_READY
 from failover.planner.target.changes import changes_of
 from failover.planner.target.target import Target, Targets, homes_of, may_change
 from failover.planner.target.writers import runs_elsewhere, writer_homes
@@ -44,7 +46,7 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
         )
 
 
-def notes_of(fleet: FleetView, target: Target) -> Iterator[str]:
+def notes_of(fleet: FleetView, application: Application, target: Target) -> Iterator[str]:
     """Says where the workload does not reach its resting replicas, and what a person should know before it does."""
     ref, changes = target.ref, {one.cluster: one for one in changes_of(fleet, target)}
     for cluster, goal in target.goal.items():
@@ -53,6 +55,8 @@ def notes_of(fleet: FleetView, target: Target) -> Iterator[str]:
             continue
         if cluster in homes_of(fleet) and state.wanted and row.resting:
             yield f"{cluster} runs {state.wanted} replicas of {ref} again: duplicates until the substitute clusters shrink"
+        if cluster in homes_of(fleet) and not (target.single or state.autoscaler or application.beside):
+            yield from _lowered_baseline(fleet, application, target, cluster)
         if lacking := target.no_room.get(cluster):
             yield f"{cluster} has no room yet for {lacking} of its {goal + lacking} replicas of {ref}"
         if goal > row.resting and row.added > 0 and not target.single:
@@ -67,6 +71,21 @@ def notes_of(fleet: FleetView, target: Target) -> Iterator[str]:
             yield f"{cluster} also runs {ref}, though no run started it there; it stops first"
         home = writer_homes(fleet, target)[0]
         yield f"{ref} stops in {cluster} and starts in {home} with the data that lie there: failover copies none"
+
+
+def _lowered_baseline(
+    fleet: FleetView, application: Application, target: Target, home: ClusterName
+) -> Iterator[str]:
+    """Warns if a cluster returns with far fewer replicas than served its clients, as after `kubectl scale` for a smoke test."""
+    row = target.replicas.at(home)
+    usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(home, 0)
+    if max(row.resting, target.goal[home]) >= LEAST_READY * usual:
+        return
+    outcome = "its clients may overload it" if target.goal[home] else "it gets no clients"
+    yield (
+        f"warning: the baseline of {target.ref} in {home} was lowered from {usual} to {row.resting} replicas, so {outcome}. "
+        f"If that is not meant, scale it to {usual} there with `kubectl scale`"
+    )
 
 
 def deleted_at_home(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Refusal]:
