@@ -151,12 +151,16 @@ def of_clients(status: Status) -> Iterator[Condition]:
 def of_set_back(status: Status, found: list[Outage]) -> Iterator[Condition]:
     """Replicas that a run had set, until somebody else set their number back. Those that replaced lost ones need a person."""
     lost = any(not one.idle for one in found)
-    answers = [run["id"] for run in status["runs"] if run["run_kind"] in ANSWERS_LOSS] if lost else []
+    answers = list(_open_answers(status)) if lost else []
     rows = [
-        (cluster["name"], text) for cluster in status["clusters"] for text in cluster.get("taken_back", [])
+        (cluster, number, text)
+        for cluster in status["clusters"]
+        for number, text in enumerate(cluster.get("taken_back", []), 1)
     ]
-    needed = [text for _, text in rows if any(name in text for name in answers)]
-    for number, (cluster, text) in enumerate(rows, 1):
+    needed = [
+        text for cluster, _, text in rows if cluster["serves"] and any(name in text for name in answers)
+    ]
+    for cluster, number, text in rows:
         sentence, task = text, bool(needed) and text is needed[0]
         if task:
             more = f" (and {len(needed) - 1} more like it)" if needed[1:] else ""
@@ -166,11 +170,21 @@ def of_set_back(status: Status, found: list[Outage]) -> Iterator[Condition]:
             )
         yield Condition.of(
             "set-back",
-            f"{cluster}/{number}",
+            f"{cluster['name']}/{number}",
             severity=DEFAULT if text in needed else INFO,
             sentence=sentence,
             shown=Shown.TASK if task else DEFAULT,
         )
+
+
+def _open_answers(status: Status) -> Iterator[str]:
+    """The ids of the runs that answered a loss, unless a failback has ended that loss since."""
+    returned = set()
+    for run in reversed(status["runs"]):
+        if (run["run_kind"], run["state"]) == ("failback", "done"):
+            returned.add(run["domain"])
+        elif run["run_kind"] in ANSWERS_LOSS and run["domain"] not in returned:
+            yield run["id"]
 
 
 def of_replicas(status: Status) -> Iterator[Condition]:

@@ -5,6 +5,10 @@ from typing import NamedTuple
 
 from failover.status.document import Status
 from failover.status.outages import OPEN, domains_of
+from failover.status.times import seconds_of
+
+SETTLING_S = 120.0
+"""For this long after a failback, recent probes may still include those that failed while the cluster was empty or starting."""
 
 
 class BadlyServed(NamedTuple):
@@ -16,9 +20,17 @@ class BadlyServed(NamedTuple):
 
 
 def badly_served(status: Status) -> Iterator[BadlyServed]:
-    """One row for each cluster from which clients could be moved. Left out is what a run is moving, or a recommendation names."""
+    """One row for each cluster from which clients could be moved. Left out is what a run is moving or has just brought back, and
+    what a recommendation names.
+    """
     moving = {run["domain"] for run in status["runs"] if run["state"] in OPEN}
     moving |= {item["domain"] for item in status["recommendations"]}
+    moving |= {
+        run["domain"]
+        for run in status["runs"]
+        if run["run_kind"] == "failback"
+        and seconds_of(status["at"]) - seconds_of(run["closed_at"]) < SETTLING_S
+    }
     slow = _slow(status)
     serving = {item["name"] for item in status["clusters"] if item["verdict"] in ("HEALTHY", "DEGRADED")}
     given = {

@@ -401,6 +401,28 @@ def test_an_application_that_is_slow_in_one_cluster_alone_is_moved_alone() -> No
     assert not tasks(status), "it is slow everywhere"
 
 
+@pytest.mark.parametrize(("seconds_ago", "advised"), [(10, False), (130, True)])
+def test_no_drain_is_advised_right_after_a_failback(seconds_ago: int, advised: bool) -> None:
+    status = run(healthy_fleet(), "done", kind="failback", region="north")
+    status["runs"][0]["closed_at"] = at(seconds_ago)
+    for row in status["applications"][0]["clusters"]:
+        row["published"] = True
+    subject = f"{status['applications'][0]['name']}@north-1"
+    status["alerts"] = [{"code": "degraded", "page": False, "sentence": "8 % failed", "subject": subject}]
+    assert bool(tasks(status)) == advised
+
+
+def test_replicas_that_were_set_back_after_an_earlier_loss_or_in_the_lost_cluster_are_no_task() -> None:
+    sentence = f"helm set deployment/shop/web back to 2 after run {RUN} had set 3"
+    earlier = run(run(lose(healthy_fleet()), "done", region="west"), "done", kind="failback", region="west")
+    earlier["runs"][1]["id"] = "failb-2"
+    earlier["clusters"][0]["taken_back"] = [sentence]
+    lost = run(lose(healthy_fleet()), "done")
+    next(one for one in lost["clusters"] if not one["serves"])["taken_back"] = [sentence]
+    for status in (earlier, lost):
+        assert not [one for one in tasks(status) if sentence in one.sentence]
+
+
 def test_replicas_that_another_manager_took_away_after_a_loss_are_a_task() -> None:
     status = run(lose(healthy_fleet()), "done")
     status["clusters"][0]["taken_back"] = [
