@@ -153,7 +153,8 @@ class Script(_Strict):
     @model_validator(mode="after")
     def _asks_something(self) -> "Script":
         if not self.expect.model_fields_set:
-            raise ValueError("`expect` asks nothing: a scenario without a check proves nothing")
+            keys = ", ".join(map(_kebab, Expect.model_fields))
+            raise ValueError(f"`expect` asks nothing, so the scenario could not fail; its keys are {keys}")
         return self
 
 
