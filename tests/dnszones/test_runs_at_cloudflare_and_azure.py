@@ -98,8 +98,12 @@ async def test_a_run_that_is_killed_in_mid_change_resumes(world: VendorWorld, wr
         fleet.kill_cluster(NORTH)
         await fleet.until(lambda: len(world.fake.written) == writes, seconds=WITHIN_S)
         await fleet.crash()
-        world.fake.before_write = lambda _: None
         told = boot(fleet)
+        # The dead controller's last request may still be on its way. It is refused, so that the crash comes before the fence.
+        await fleet.until(
+            lambda: told.controller.context.leadership.acting(fleet.clock.now()), seconds=WITHIN_S
+        )
+        world.fake.before_write = lambda _: None
 
         def runs() -> list[Run]:
             return list(told.controller.context.runs.values())
