@@ -142,6 +142,8 @@ class Snapshot:
     jobs: tuple[tuple[ClusterName, OwnedObject], ...] = ()
     """For a deploy: the ledger's Jobs, also of clusters that have left the placement."""
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)
+    throttling: frozenset[ClusterName] = frozenset()
+    """Clusters whose API server answers the controller with 429. They are alive, and take no changes."""
     failing_checks: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     """Where an application fails its check now, with the reason."""
     uncovered_names: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)

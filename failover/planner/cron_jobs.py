@@ -149,7 +149,9 @@ def _move(
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
     lost = [name for name in unsure if _has_lost(fleet, release, name)]
-    if home not in due and (open_ := [name for name in silent if name not in lost]):
+    # The controller reads a returning cluster before the vantages confirm that its API server answers.
+    back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
+    if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
         sentence = f"{ref} may be due in {some(open_)}, which cannot be asked, so it is resumed nowhere else"
         # A plan that leaves other clusters than its home lacks nothing by that.
         concerned = any(name in fleet.sources for name in unsure)
@@ -169,7 +171,10 @@ def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState 
 def _has_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
     leaves = cluster in fleet.sources and fleet.request.run_kind in LEAVING
     away = (cluster, release.application) in fleet.snapshot.away
-    return (leaves and fleet.unplanned) or ((leaves or away) and not fleet.control_is_up(cluster))
+    lost = (leaves and fleet.unplanned) or ((leaves or away) and not fleet.control_is_up(cluster))
+    return (
+        lost and cluster not in fleet.snapshot.throttling
+    )  # a cluster that answers 429 still starts its Jobs
 
 
 def _writers_steady(application: Application, steps: Sequence[Step]) -> tuple[StepId, ...]:

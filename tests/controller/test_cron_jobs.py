@@ -9,6 +9,7 @@ import pytest
 
 from failover.lab.virtual import run_virtual
 from failover.model.journal import Run, RunState
+from failover.model.observation import Outcome
 from failover.model.policy import Mode, Writers
 from failover.policy.manifests.cron_jobs import due_once
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
@@ -91,6 +92,27 @@ def test_after_a_loss_it_follows_the_mode_and_the_returning_one_is_suspended(
             assert any("could run twice" in note for note in notes)
             site.fleet.revive_cluster("north-1")
             await site.fleet.until(lambda: due(site) == (meanwhile or ["north-1"]), seconds=15)
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("then", ["answers", "dies"])
+def test_it_stays_in_a_lost_cluster_whose_api_server_throttles_and_moves_afterwards(then: str) -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            site.fleet.paths.kill("north-1")
+            site.fleet.clusters["north-1"].faults.throttle = 10**6
+            await site.fleet.until(lambda: site.replicas["south-1"] > 2, seconds=120)
+            await site.fleet.clock.sleep(60)
+            assert due(site) == ["north-1"]
+            site.fleet.clusters["north-1"].faults.throttle = 0
+            site.fleet.clusters["north-1"].faults.down = then == "dies"
+            if then == "answers":
+                site.fleet.paths.revive("north-1")
+                site.fleet.paths.data["north-1"] = Outcome.REFUSED
+            await site.fleet.until(lambda: "south-1" in due(site), seconds=300, step=0.5)
+            assert ("north-1" in due(site)) == (then == "dies")
+            assert RunState.FAILED not in {one.state for one in runs(site.fleet)}
 
     run_virtual(story())
 

@@ -9,12 +9,13 @@ from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import TARGET_ERROR, is_stopping, wait_began
 from failover.model.changes import CronJobChange
 from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep
-from failover.model.errors import TargetError
+from failover.model.errors import TargetError, Throttled
 from failover.model.ids import ClusterName
 from failover.model.journal import Entry, Run, StepFailed, StepState
 from failover.model.objects import ObjectRef
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.verdict import SignalState
 
 POLL_S, READ_S = 0.5, 3.0
 SETTLE_S = 1.0
@@ -28,7 +29,7 @@ class CronJobSteps:
     async def change(self, run: Run, step: CronJobStep) -> None:
         context, progress = self._context, run.steps[step.id]
         state = await self._read(step.cluster, step.object)
-        if isinstance(state, str):
+        if isinstance(state, TargetError):
             await self._block(run, step, TARGET_ERROR, f"it cannot be read: {state}")
             return
         context.blocked_steps.target_answers(run.id, [step.id])
@@ -74,7 +75,7 @@ class CronJobSteps:
                 await self._context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
                 return
             if (other is None or other.due) and (answers or name not in step.despite):
-                why = "is due" if answers else "may be due"
+                why = "is due" if answers and other else "may be due"
                 await self._block(run, step, "due-elsewhere", f"{step.object} {why} in {name}")
                 return
             if other and answers and other.forbids_overlap and other.running and name not in step.despite:
@@ -87,7 +88,7 @@ class CronJobSteps:
         await self._send(run, step, state, last if later else None)
 
     async def _of_others(self, step: CronJobStep) -> dict[ClusterName, tuple[CronJobState | None, bool]]:
-        """The state in each other cluster, and whether that has answered just now. Otherwise it is the last one known.
+        """The state in each other cluster, or the last one known, and whether its API server is alive.
 
         A cluster may have joined the policy since the plan was made.
         """
@@ -96,9 +97,18 @@ class CronJobSteps:
         others = [name for name in dict.fromkeys((*step.others, *joined)) if name != step.cluster]
         answers = await asyncio.gather(*(self._read(name, step.object, with_jobs=True) for name in others))
         return {
-            name: (observed.cron_job(name, step.object), False) if isinstance(one, str) else (one, True)
+            name: (observed.cron_job(name, step.object), self._is_alive(name, one))
+            if isinstance(one, TargetError)
+            else (one, True)
             for name, one in zip(others, answers, strict=True)
         }
+
+    def _is_alive(self, cluster: ClusterName, error: TargetError) -> bool:
+        """A cluster that answers 429, or that the vantages reach, still starts its Jobs although our read has failed."""
+        verdict = self._context.judgement.of_cluster(cluster)
+        return isinstance(error, Throttled) or (
+            verdict is not None and verdict.control.state is SignalState.UP
+        )
 
     async def _send(self, run: Run, step: CronJobStep, state: CronJobState, last: datetime | None) -> None:
         if await self._fences.raise_fence(run, step.cluster, [step.id]):
@@ -122,10 +132,10 @@ class CronJobSteps:
         context = self._context
         waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
         state = await self._read(step.cluster, step.object, with_jobs=True)
-        runs = not isinstance(state, str) and state.forbids_overlap and state.running > 0
+        runs = not isinstance(state, TargetError) and state.forbids_overlap and state.running > 0
         verdict = context.judgement.of_cluster(step.cluster)
-        lost = isinstance(state, str) and verdict is not None and verdict.kind.no_longer_serves
-        if waited_s >= SETTLE_S and not isinstance(state, str) and not runs:
+        lost = isinstance(state, TargetError) and verdict is not None and verdict.kind.no_longer_serves
+        if waited_s >= SETTLE_S and not isinstance(state, TargetError) and not runs:
             await context.append([(run.id, done(step.id, "it holds up no other run"))])
         elif lost or waited_s > step.deadline_s or (runs and is_stopping(run)):
             why = "it still runs" if runs else f"it cannot be read: {state}"
@@ -139,16 +149,18 @@ class CronJobSteps:
 
     async def _read(
         self, cluster: ClusterName, ref: ObjectRef, *, with_jobs: bool = False
-    ) -> CronJobState | str:
+    ) -> CronJobState | TargetError:
         """Its state, or why that cannot be read."""
         observed, port = self._context.observed, self._context.ports.clusters.get(cluster)
         if port is None or cluster in observed.identity_mismatches:
-            return f"{cluster} is not open"
+            return TargetError(f"{cluster} is not open", target=cluster)
         try:
             async with asyncio.timeout(READ_S):
                 state = await port.read_cron_job(ref, with_jobs=with_jobs)
-        except (TargetError, TimeoutError) as error:
-            return str(error) or "no answer in time"
+        except TargetError as error:
+            return error
+        except TimeoutError:
+            return TargetError("no answer in time", target=cluster)
         observed.note_cron_job(cluster, state)
         return state
 

@@ -377,6 +377,7 @@ class Context:
         history, now = self.history, self.now()
         moves = history.moves_as_read(self.observed.inventories, now)
         return Snapshot(
+            throttling=frozenset(self.observed.throttling),
             now=now,
             policy_generation=self.policy.generation,
             judgement=judgement or self.judgement,

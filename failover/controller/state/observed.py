@@ -20,7 +20,7 @@ from failover.controller.state.zone_health import ZoneHealth
 from failover.dnszones.rate_budget import urgently
 from failover.model.cron_jobs import CronJobState
 from failover.model.dns_names import absolute_name
-from failover.model.errors import LocalFault, Rejected, TargetError
+from failover.model.errors import LocalFault, Rejected, TargetError, Throttled
 from failover.model.ids import ApplicationName, ClusterName, Subject, ZoneName
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.objects import ObjectRef
@@ -97,6 +97,8 @@ class ObservedFleet:
         self.zone_errors: dict[ZoneName, str] = {}
         self.refused_clusters: set[ClusterName] = set()
         """Clusters whose latest reading failed by something that a person must mend: credentials, rights, a certificate, a file."""
+        self.throttling: set[ClusterName] = set()
+        """Clusters whose latest reading was answered with 429."""
         self.unfenced: set[ClusterName] = set()
         """Clusters with `fence: policy` that would not refuse a controller which no longer leads."""
         self.refused_zones: set[ZoneName] = set()
@@ -226,8 +228,10 @@ class ObservedFleet:
                 self._silent_at[name] = ended
             self.inventory_errors[name] = str(error)
             _mark(self.refused_clusters, name, isinstance(error, NEEDS_A_PERSON))
+            _mark(self.throttling, name, isinstance(error, Throttled))
             self._note_workload_signals(policy, name, None, result_of(error))
             return None
+        self.throttling.discard(name)
         if not self._is_known(name, seen):
             return None
         self.inventory_errors.pop(name, None)
