@@ -458,6 +458,10 @@ class Sender(Protocol):
         """
         ...
 
+    async def is_cut_off(self, notifier: Notifier) -> bool:
+        """Whether the network has no way to the receiver. False if that is unknown. Sends no message."""
+        ...
+
     async def check(self, notifier: Notifier) -> str:
         """Reads the notifier's files, and sends nothing. Returns a warning, or "". Raises LocalFault."""
         ...

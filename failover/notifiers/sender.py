@@ -2,10 +2,12 @@
 
 import asyncio
 import os
+import socket
 import ssl
 from concurrent.futures import Future
 from functools import lru_cache, partial
 from urllib.parse import urlsplit
+from urllib.request import getproxies
 
 import aiohttp
 
@@ -39,6 +41,22 @@ class NetworkSender:
         elif endpoint.url.startswith("https"):
             await in_thread(partial(read_certificates, notifier.ca_file))
         return warning
+
+    async def is_cut_off(self, notifier: Notifier) -> bool:
+        """Opens a connection and closes it. The way through a proxy, or of apprise, is unknown."""
+        if notifier.type is NotifierType.APPRISE or {"http", "https"} & getproxies().keys():
+            return False
+        try:
+            endpoint, _ = await in_thread(partial(read_endpoint, notifier))
+            url = urlsplit(endpoint.url)
+            address = (url.hostname, url.port or (443 if url.scheme == "https" else 80))
+            async with asyncio.timeout(self._deadline_s):
+                await in_thread(lambda: socket.create_connection(address, self._deadline_s / 2).close())
+        except (LocalFault, ValueError, ConnectionError):  # a refusal has come over the network
+            return False
+        except OSError:
+            return True
+        return False
 
     async def send(self, notifier: Notifier, message: Message) -> None:
         deadline_s = self._deadline_s * (APPRISE_DEADLINES if notifier.type is NotifierType.APPRISE else 1)

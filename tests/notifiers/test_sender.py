@@ -1,5 +1,7 @@
 """Each type of notifier against receivers that keep their limits, and against receivers that misbehave."""
 
+import os
+import socket
 import time
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -53,6 +55,20 @@ def slack(standins: StandIns, folder: Path, path: str = SLACK_PATH) -> Notifier:
     return Notifier(
         name="chat", type=NotifierType.SLACK, url_file=private(folder / "url", standins.url + path)
     )
+
+
+async def test_only_a_receiver_that_the_network_does_not_reach_is_cut_off(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    sender = NetworkSender(SystemClock(), deadline_s=2)
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as server:
+        url = f"http://127.0.0.1:{server.getsockname()[1]}/hook"
+        hook = Notifier(name="hook", type=NotifierType.WEBHOOK, url=url)
+        assert not await sender.is_cut_off(hook)
+        assert await sender.is_cut_off(hook)  # the backlog is full, so packets are dropped
+    assert not await sender.is_cut_off(hook)  # refused
 
 
 async def test_pagerduty_takes_the_longest_message_and_resolves_it_under_its_key(

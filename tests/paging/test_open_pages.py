@@ -82,6 +82,26 @@ def test_the_pages_of_a_controller_without_store_and_lease_are_resolved_after_it
     run_virtual(story())
 
 
+@pytest.mark.parametrize(("store_returns", "pages"), [(True, 0), (False, 1)])
+def test_a_controller_that_was_cut_off_pages_only_if_still_none_acts(store_returns: bool, pages: int) -> None:
+    async def story() -> None:
+        fleet = await a_told_fleet()
+        assert fleet.controller is not None
+        store: Any = fleet.controller.ports.store
+        disk, store._disk = store._disk, StoreDisk(trouble="the store does not answer")
+        fleet.receivers.cut_off = True
+        await fleet.clock.sleep(120)
+        fleet.receivers.cut_off = False
+        await fleet.clock.sleep(15)
+        if store_returns:
+            store._disk = disk
+        await fleet.clock.sleep(60)
+        assert fleet.receivers.pages("pager").count("no-controller") == pages
+        await fleet.stop()
+
+    run_virtual(story())
+
+
 @pytest.mark.parametrize("store_knows", [True, False])
 def test_an_outdated_copy_neither_repeats_a_resolution_nor_hides_the_next_page(store_knows: bool) -> None:
     async def story() -> None:

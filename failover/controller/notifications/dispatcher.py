@@ -4,9 +4,10 @@ The acting controller does this. While none can act, a standby tells of that and
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from failover.controller.notifications.courier import Courier
+from failover.controller.notifications.isolation import Isolation
 from failover.controller.notifications.page_keeper import PageKeeper
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
@@ -47,6 +48,7 @@ class Dispatcher:
         self._context, self._sender, self._every_s = context, sender, every_s
         self._kept = StoredOutbox(context)
         self._copies = PageKeeper(context, self._kept)
+        self._isolation = Isolation(context, sender) if sender is not None else None
         self._couriers: dict[str, Courier] = {}
         self._holding: dict[str, Topic] = {}
         self._holds_since: dict[str, float] = {}
@@ -123,6 +125,7 @@ class Dispatcher:
         outbox = note_calm(outbox, self._holding, gone, now.wall) if acting else outbox
         since = {key: self._holds_since.get(key, now.mono) for key in new}
         due = {key for key, delay_s in new.items() if now.mono - since[key] >= delay_s}
+        due -= self._held_back(new)
         self._holds_since = {key: at for key, at in since.items() if key not in due}
         self._kept.outbox = advance(
             outbox,
@@ -132,6 +135,13 @@ class Dispatcher:
             end=over | (gone & calm_enough(outbox, now.wall)),
             now=now.wall,
             gives_up=now.mono - self._warmed_up_at >= STEADY_S,
+        )
+
+    def _held_back(self, new: Collection[str]) -> set[str]:
+        """The key of `no-controller`, while this controller may be the only one that is cut off."""
+        keys = {key for key in new if self._holding[key].code == "no-controller"}
+        return (
+            keys if keys and self._isolation and not self._isolation.may_page(self._speaks_since) else set()
         )
 
     async def outbox_text(self) -> str:
@@ -169,5 +179,7 @@ class Dispatcher:
         tasks = [task for courier in self._couriers.values() for task in courier.cancel()]
         tasks += [self._task] if self._task is not None and self._task.cancel() else []
         await asyncio.gather(*tasks, return_exceptions=True)
+        if self._isolation is not None:
+            await self._isolation.stop()
         await self._copies.stop()
         await self._kept.stop()

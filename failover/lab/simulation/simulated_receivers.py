@@ -53,5 +53,8 @@ class SimSender:
         self._receivers.take(notifier, message)
         await self._process.clock.sleep(self._receivers.latency_s / 2)
 
+    async def is_cut_off(self, notifier: Notifier) -> bool:
+        return self._process.cut_off
+
     async def check(self, notifier: Notifier) -> str:
         return ""

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from failover.model.errors import OutcomeUnknown, TargetError
+from failover.model.errors import OutcomeUnknown, TargetError, Unavailable
 from failover.model.notifier import Event, Message, Notifier
 from failover.model.ports import Clock
 
@@ -31,10 +31,17 @@ class Receivers:
     """(notifier, key)"""
     faults: dict[str, Callable[[], TargetError | None]] = field(default_factory=dict)
     latency_s: float = 0.05
+    cut_off: bool = False
+    """The network has no way to any receiver."""
 
     async def send(self, notifier: Notifier, message: Message) -> None:
         await self.clock.sleep(self.latency_s)
+        if self.cut_off:
+            raise Unavailable("no network")
         self.take(notifier, message)
+
+    async def is_cut_off(self, notifier: Notifier) -> bool:
+        return self.cut_off
 
     def take(self, notifier: Notifier, message: Message) -> None:
         """The moment in which a request arrives."""
