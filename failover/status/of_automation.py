@@ -137,14 +137,17 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
             and now - seconds_of(run["closed_at"]) < PARTIAL_S
             and not any(_supersedes(one, run) for one in status["runs"][number + 1 :])
         ):
+            needs_a_person = _needs_a_person(status, run, now)
+            # After a drain, OK would invite the maintenance of a cluster that is not empty.
+            leads = _is_unread(run, now) or (needs_a_person and run["run_kind"] == "drain")
             yield Condition.of(
                 "run-partial",
                 run["id"],
-                severity=DEFAULT if _needs_a_person(status, run, now) else WARN,
+                severity=DEFAULT if needs_a_person else WARN,
                 sentence=f"The {_title(run)} ended incomplete: {run.get('missing') or run['sentence']} (`failover report {run['id']}`)",
                 since=run["closed_at"],
                 commands=(command,) if (command := run.get("next_command")) else (),
-                rank=Rank.DIFFERENCE if _is_unread(run, now) else DEFAULT,
+                rank=Rank.DIFFERENCE if leads else DEFAULT,
                 run=_title(run),
             )
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from failover.lab.virtual import run_virtual
+from failover.model.errors import Refused
 from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.journal import RunState
 from failover.model.policy import OnShortage
@@ -119,16 +120,54 @@ def test_a_person_who_scales_up_during_a_run_keeps_that_number_and_the_run_ends(
 
 
 @pytest.mark.parametrize(("replicas", "warns"), [(1, True), (4, False)])
-def test_a_failback_warns_of_a_baseline_that_was_lowered_far(replicas: int, warns: bool) -> None:
+def test_a_failback_needs_an_override_after_a_baseline_was_lowered_far(replicas: int, warns: bool) -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
         await start(fleet, "drain", domain="region/west")
         await ended(fleet)
         fleet.clusters["west-1"].set_replicas(WEB, replicas, "kubectl")
         await fleet.clock.sleep(15)
-        await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        if warns:
+            with pytest.raises(Refused, match="with 1 of its usual 6 replicas"):
+                await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        await start(
+            fleet, "failback", domain="region/west", overrides=["not-stable", *["capacity-floor"] * warns]
+        )
         notes = " ".join(runs(fleet)[-1].plan.applications[0].notes)
         assert (f"in west-1 was lowered from 6 to {replicas} replicas" in notes) == warns
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_status_is_not_ok_after_a_drain_that_could_not_empty_its_cluster() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await start(fleet, "drain", domain="region/west")
+        await fleet.until(lambda: len(fleet.addresses("example-test", NAME)) == 2, seconds=60)
+        fleet.clusters["west-1"].set_replicas(WEB, 15, "kubectl")
+        await fleet.until(lambda: "run-partial" in told(fleet)[1], seconds=300, step=0.5)
+        assert (told(fleet)[0], wanted(fleet)[2]) == ("WARNING", 15)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_smoke_test_in_a_drained_cluster_and_a_sync_overload_nothing() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await start(fleet, "drain", domain="region/west")
+        await ended(fleet)
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        await fleet.until(lambda: "surplus-replicas" in conditions(fleet), seconds=120)
+        await start(fleet, "sync")
+        await ended(fleet)
+        with pytest.raises(Refused, match="scale it to 6 there"):
+            await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        fleet.clusters["west-1"].set_replicas(WEB, 6, "kubectl")
+        await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
+        await ended(fleet)
+        assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([6, 6, 6], 3)
         await fleet.stop()
 
     run_virtual(story())

@@ -11,7 +11,13 @@ from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import some
-from failover.planner.failback.rows import capacity_of, deleted_at_home, notes_of, placement_rows
+from failover.planner.failback.rows import (
+    capacity_of,
+    deleted_at_home,
+    notes_of,
+    overloaded_home,
+    placement_rows,
+)
 from failover.planner.failback.steps import failback_steps
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.names import Outlook, carriers_of, duties_of
@@ -58,6 +64,7 @@ def plan_failback(
     renewal = plan_renewal(fleet, application, fleet.sources or _to_sync(fleet, application), growing)
     targets, ramp = _with_clients(fleet, application, growth, renewal, making_room)
     refusal = growth.refusal or _too_small(fleet, application, targets)
+    refusal = refusal or overloaded_home(fleet, application, targets)
     refusal = refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
     held_back = (
         () if refusal else (*renewal.refusals, *ramp.held_back, *deleted_at_home(fleet, application, targets))

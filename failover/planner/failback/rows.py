@@ -88,6 +88,29 @@ def _lowered_baseline(
     )
 
 
+def overloaded_home(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
+    """Refuses to send its usual share of the clients to a cluster whose baseline alone was lowered far."""
+    for target in (
+        one for one in targets.values() if application.dns and not (one.single or application.beside)
+    ):
+        usual = fleet.snapshot.usual.get((application.name, target.ref), {})
+        for home in sorted(fleet.sources & usual.keys()):
+            goal, state = target.goal.get(home, 0), fleet.state(home, target.ref)
+            if not goal or state is None or state.autoscaler:
+                continue
+            too_few = goal * sum(usual.values()) < LEAST_READY * usual[home] * sum(target.goal.values())
+            if too_few and any(_lowered_baseline(fleet, application, target, home)):
+                refusal = Refusal(
+                    code="capacity-floor",
+                    sentence=f"{home} would get its clients back with {goal} of its usual {usual[home]} replicas of {target.ref}; "
+                    f"scale it to {usual[home]} there with `kubectl scale` first",
+                    application=application.name,
+                    overridable=True,
+                )
+                return None if fleet.overridden(refusal) else refusal
+    return None
+
+
 def deleted_at_home(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Refusal]:
     """The workloads that cannot return, because somebody has deleted them and no manifest brings them back.
 
