@@ -27,5 +27,6 @@ umoci raw add-layer --image "$layout:$tag" "$work/rootfs.tar"
 umoci config --image "$layout:$tag" --config.user 65532:65532 --config.entrypoint failover \
   --config.env PATH=/usr/local/bin:/usr/bin:/bin --config.env HOME=/var/lib/failover --config.env LANG=C.UTF-8
 umoci gc --layout "$layout"
+chmod -R a+rX "$layout" # umoci leaves the index readable by its owner alone
 echo "$layout has the image, $(du -sm "$layout" | cut -f1) MiB. Push it:"
 echo "  skopeo copy oci:$layout:$tag docker://$image"
