@@ -25,7 +25,7 @@ from failover.controller.watches.blind_causes import Cause
 from failover.model.policy import Policy
 from failover.policy.endpoints import url_problem
 from failover.store.address import EtcdAddress, noted_address
-from failover.store.moving import detach, detached_from, follow_store
+from failover.store.moving import detach, detached_from, finish_detach, follow_store
 from failover.telemetry import Fan, LogSink, MetricsSink
 from failover.web.credentials import read_token
 from failover.web.seeding import Seeding
@@ -97,6 +97,7 @@ def run_controller(
         way_back: Attachment | None = None
         while True:  # a detach or an attach ends one controller, and begins the next on the new store
             source_of_policy = policies.source()
+            finish_detach(state)
             if store is not None and not await follow_store(state, store):
                 log_line(
                     f"this store was detached from {store}, and stays so until `failover store attach`: see runbooks/store-without-quorum.md"
@@ -196,10 +197,14 @@ class ControllerProcess:
         try:
             if certificate is not None:
                 await self._listen(host, port, certificate)
-            PROCESS.be_ready()
-            await self._controller.serve(self._serve_while_acting())
+            await self._controller.serve(self._serve_while_acting(), self._become_ready())
         finally:
             await self._listeners.close()
+
+    async def _become_ready(self) -> None:
+        """An upgrade restarts the next controller once this one is ready, so it must be able to lead by then."""
+        await self._controller.loaded.wait()
+        PROCESS.be_ready()
 
     def _causes(self, now: datetime) -> Iterator[Cause]:
         """Those of the listeners, and the end of the member's certificate."""

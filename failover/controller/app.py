@@ -43,6 +43,7 @@ from failover.controller.status.drills import drills_row
 from failover.controller.status.outlook import Outlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.unserved import Unserved
+from failover.controller.store_upkeep import StoreUpkeep
 from failover.controller.watches.blind_causes import Cause
 from failover.controller.watches.blindness import BlindnessWatch
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch
@@ -59,6 +60,7 @@ from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy
 from failover.model.ports import Replica
+from failover.model.store_space import StoreOnDisk
 from failover.model.time import Now
 from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task
@@ -102,6 +104,8 @@ class Controller:
     alone: bool
     kept: KeptOrder | None = None
     """The connections that vantages keep for a drill, as of the last turn."""
+    loaded: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set once it has read the journal, so that it could lead."""
     _last: dict[str, float] = field(default_factory=dict)
     _tasks: list[asyncio.Task[None]] = field(default_factory=list)
 
@@ -112,7 +116,8 @@ class Controller:
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = BlindnessWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = Comparison(context), Unserved(), Outlook(context)
-        self._baselines = BaselineKeeper(context)
+        self._baselines, store = BaselineKeeper(context), context.ports.store
+        self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None
         self._deposed = DeposedWriters(context, self.runner.poke)
         self._schedules = SecondSchedules(context, self.runner.poke)
 
@@ -216,6 +221,8 @@ class Controller:
         """Those by which it keeps up with the other controllers."""
         standby = self.standby
         yield standby.follow_journal()
+        if self._upkeep is not None:
+            yield self._upkeep.run()
         if (shared := self.ports.shared_store) is not None:
             yield from (self._follow(shared), standby.watch_members(shared))
             yield standby.show_own_status(shared, self.status)
@@ -268,6 +275,9 @@ class Controller:
         if (status := await self.persistence.load()) is not None:
             self.service.continue_from(status)
         await self.in_force.load_releases()
+        if self._upkeep is not None:
+            await self._upkeep.measure()
+        self.loaded.set()
 
     # -- one turn ------------------------------------------------------------------------------------------------------
 
@@ -383,6 +393,11 @@ class Controller:
             found["drills"] = drills
         if self.ports.shared_store is not None:
             found["controllers"], found["members"] = self.peers.rows(), to_plain(self.standby.members)
+        if volumes := self.context.store_space.volumes(self.vantage.name or self.ports.identity.holder):
+            found["volumes"] = [
+                {"controller": name, "used_bytes": one.used_bytes, "size_bytes": one.size_bytes}
+                for name, one in volumes.items()
+            ]
         if self.fence_sweep is not None:
             found["detached"], found["fences"] = True, self.fence_sweep.row()
         if self.way_back is not None and self.way_back.failure:

@@ -9,7 +9,7 @@ from failover.controller.state.journal_state import JournalState
 from failover.model.journal import JournalEntry
 
 PAGE = 1000
-CHECKPOINT_EVERY = 20_000
+CHECKPOINT_EVERY = 5000
 """Entries."""
 
 

@@ -14,6 +14,7 @@ from failover.model.errors import StoreError
 from failover.model.fitness import PROOF, Lack, LivingController, Target, zone_gaps
 from failover.model.observation import Observation, VantageReport
 from failover.model.ports import Replica
+from failover.model.store_space import Space
 from failover.status.document import Controller as ControllerRow
 
 VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
@@ -50,6 +51,9 @@ class Note:
     checked: bool = False
     zones: tuple[str, ...] = ()
     reads_kept: bool = False
+    volume: Space | None = None
+    sealed_until: int | None = None
+    """The last entry in its verified segments. None from a release that needs the whole journal in etcd."""
 
     @property
     def vantage(self) -> str:
@@ -151,6 +155,8 @@ class Peers:
             checked=self._fitness.checked,
             zones=self._fitness.zones,
             reads_kept=True,
+            volume=context.store_space.own,
+            sealed_until=context.store_space.sealed_until,
         )
 
     def _read(self, name: str, note: Note) -> bool:
@@ -186,6 +192,9 @@ class Peers:
     def _compare(self) -> None:
         """Notes since when each other controller has been better than this one, and since when each lack has lasted."""
         now, own, others = self._context.now().mono, self._own_note(), self._living()
+        self._context.store_space.others = {
+            one.vantage or one.holder: one.volume for one in others if one.volume
+        }
         self._better_since = {
             one.holder: self._better_since.get(one.holder, now) for one in others if one.advantage_over(own)
         }
@@ -210,6 +219,14 @@ class Peers:
         return next(
             (f"{one.holder}: {why}" for one in better if (why := one.advantage_over(self._own_note()))), ""
         )
+
+    def sealed_by_two(self) -> int:
+        """The last entry that etcd may drop. 0 until every controller of the policy has shown that it reads segments."""
+        living = [self._own_note(), *self._living()]
+        able = {one.vantage for one in (*living, *self._notes.values()) if one.sealed_until is not None}
+        expected = {one.name for one in self._context.policy.fleet.vantages if one.controller}
+        sealed = sorted(one.sealed_until for one in living if one.sealed_until is not None)
+        return sealed[-2] if expected <= able and len(sealed) == len(living) > 1 else 0
 
     @property
     def another_acts(self) -> bool:

@@ -174,7 +174,7 @@ class StatePersistence:
         written.
         """
         context = self._context
-        context.watch_disk()
+        self._watch_disk()
         try:
             if self._due("status", now, self._pace.status_every_s):
                 await context.load_people()
@@ -195,6 +195,14 @@ class StatePersistence:
                 await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
         except (StoreError, Conflict) as error:
             context.note_store_error(error)
+
+    def _watch_disk(self) -> None:
+        """Report once that the store's disk is full and the journal uses its reserve, and once that this is over."""
+        context, warning = self._context, self._store.disk_warning
+        if bool(warning) != context.disk_full:
+            context.disk_full = bool(warning)
+            sentence = warning or "the store's disk has room again, and the journal's reserve stands"
+            context.emit_event("journal.reserve", sentence)
 
     def _holds(self, now: Now) -> frozenset[tuple[Subject, float]]:
         """All hold-downs with their ends. A new one is saved at once, so that no crash shortens it."""

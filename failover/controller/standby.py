@@ -51,7 +51,7 @@ class Standby:
         """Reads etcd's members for the status. Logs gRPC's own text once for each new trouble."""
         while True:
             known = {(one.address, one.trouble) for one in self.members}
-            self.members = await shared.members()
+            self.members = self._context.store_space.members = await shared.members()
             for one in self.members:
                 if one.error and (one.address, one.trouble) not in known:
                     sentence = f"etcd's member {one.name or one.address}: {one.trouble}"

@@ -192,6 +192,7 @@ class Hello(TypedDict):
     """`leader`: the controller that holds the lease, "" for none. `now`: seconds since the epoch. `no_store`: why it cannot use etcd.
 
     `doubts`: its journal is in doubt, so another one may act too. `first_readings`: clusters that it still reads for the first time.
+    `loading`: it still reads the journal, so it could not lead yet.
     """
 
     fleet: str
@@ -205,6 +206,7 @@ class Hello(TypedDict):
     no_store: NotRequired[str]
     doubts: NotRequired[bool]
     first_readings: NotRequired[int]
+    loading: NotRequired[bool]
 
 
 class Standing(TypedDict):
@@ -422,6 +424,7 @@ STATUS = Route("status", "The stored status; null before the first.", Nothing, D
 STANDING = Route("standing", "The lease, and the end of the journal.", Nothing, Standing, method="GET", leader=False)
 JOURNAL = Route("journal", f"At most {ENTRIES_MAX} journal entries, in order.", Page, Entries, method="GET", leader=False)
 DEPLOYED = Route("deployed", "The last deploy of an application; without one, the deletions.", OfApplication, Data | list[Data] | None, ADMIN, method="GET", leader=False, fleet=True)
+CHECKPOINT = Route("checkpoint", "What follows from the journal up to a recent entry; null before the first checkpoint.", Nothing, list[Any] | None, ADMIN, method="GET", leader=False, fleet=True)
 PLAN = Route("plan", "Make a plan, and change nothing.", Planning, Planned, bytes_max=LARGE_BYTES)
 SURVIVABILITY = Route("survivability", "What the loss of each domain would mean.", Surviving, Data)
 LEAVE = Route("leave", "Whether a cluster may leave the fleet.", Leaving, Data)

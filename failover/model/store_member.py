@@ -17,6 +17,9 @@ class StoreMember:
     leads: bool = False
     voters: int = 0
     used_bytes: int = 0
+    """The size of its database file."""
+    in_use_bytes: int = 0
+    """That size without free pages; 0 if unknown."""
     quota_bytes: int = 0
     trouble: str = ""
     error: str = ""

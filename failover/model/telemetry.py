@@ -59,7 +59,7 @@ EVENT_NAMES = (
         "window.waits",
     ),
     *("workload.taken-back", "zone.drift", "zone.quota", "notify.sent", "notify.failed", "request.refused"),
-    *("baselines.recovered", "baselines.trouble", "pages.recovered", "pages.trouble"),
+    *("baselines.recovered", "baselines.trouble", "pages.recovered", "pages.trouble", "drill.waits"),
 )
 """Their counters exist from the start: `increase()` does not see the first event of a series that begins at 1."""
 

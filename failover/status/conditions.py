@@ -10,6 +10,7 @@ from failover.status.document import Status
 from failover.status.of_clients import of_failing_clients
 from failover.status.of_databases import of_databases
 from failover.status.of_drills import of_drills, without_drill_echoes
+from failover.status.of_space import of_space
 from failover.status.of_unlisted import of_unlisted
 from failover.status.outages import domains_of, outages
 
@@ -25,6 +26,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_fleet.of_later_reading(status, now),
         *of_automation.of_controller(status, now),
         *of_members.of_store(status, now),
+        *of_space(status),
         *of_outages.of_losses(status, found, now),
         *of_databases(status),
         *of_failing_clients(status),

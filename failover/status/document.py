@@ -63,9 +63,18 @@ class Member(TypedDict):
     leads: bool
     voters: int
     used_bytes: int
+    in_use_bytes: NotRequired[int]
     quota_bytes: int
     trouble: str
     error: NotRequired[str]
+
+
+class Volume(TypedDict):
+    """The file system of a controller's state directory."""
+
+    controller: str
+    used_bytes: int
+    size_bytes: int
 
 
 class Pause(TypedDict):
@@ -478,4 +487,5 @@ class Status(TypedDict):
     attach_failure: NotRequired[str]
     fences: NotRequired[Fences]
     members: NotRequired[list[Member]]
+    volumes: NotRequired[list[Volume]]
     outlook: NotRequired[Details | None]

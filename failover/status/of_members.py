@@ -6,8 +6,8 @@ from failover.model.store_member import LEFT_BEHIND
 from failover.model.text import capitalised, short_duration
 from failover.status.condition import DEFAULT, Condition, Rank
 from failover.status.document import Member, Status
+from failover.status.of_space import FOR_QUOTA, quota_of
 
-NEARLY_FULL = 0.8
 RUNBOOK = "runbooks/store-without-quorum.md"
 
 
@@ -39,7 +39,7 @@ def of_store(status: Status, now: float) -> Iterator[Condition]:
         )
         return
     members = {one["address"]: one for one in status.get("members", ())}
-    for subject, sentence in member_warnings(status.get("members", ())):
+    for subject, sentence in member_warnings([one for one in members.values() if one["trouble"]]):
         yield _of_member(status, members[subject], sentence)
     for one in status.get("controllers", ()):
         if one["state"] not in ("acts", "stands by"):
@@ -84,11 +84,8 @@ def member_warnings(members: Sequence[Member]) -> Iterator[tuple[str, str]]:
         name = f"etcd's member {one['name'] or one['address']}"
         if one["trouble"]:
             yield one["address"], f"{name}: {one['trouble']}"
-        elif one["quota_bytes"] and one["used_bytes"] >= NEARLY_FULL * one["quota_bytes"]:
-            yield (
-                one["address"],
-                f"{name} uses {one['used_bytes'] / one['quota_bytes']:.0%} of its quota: defragment it, or raise `etcd.quotaBytes` in the chart",
-            )
+        elif (quota := quota_of(one)).fullness:
+            yield one["address"], f"{name} uses {quota.share:.0%} of its quota. {FOR_QUOTA}"
 
 
 def layout_warnings(members: Sequence[Member], regions: Sequence[str]) -> Iterator[str]:

@@ -88,6 +88,8 @@ TABLE: Mapping[str, Kind] = {
     ),
     "detached": Kind(WARN, Rank.NONE, TASK, "store-without-quorum"),
     "left-by-detach": Kind(PAGE, Rank.HELD, TASK, "store-without-quorum", "this controller was left behind"),
+    "volume-fills": Kind(WARN, Rank.BLIND, TASK, "store-fills"),
+    "quota-fills": Kind(WARN, Rank.BLIND, TASK, "store-fills"),
     "store-member": Kind(WARN, Rank.BLIND, TASK, "store-without-quorum"),
     "standby": Kind(WARN, Rank.BLIND, TASK, "store-without-quorum", "controller {subject} {state}"),
     "controller-unfit": Kind(WARN, Rank.BLIND, TASK, "something-unseen"),

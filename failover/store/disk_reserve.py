@@ -7,8 +7,14 @@ repeated. The room is then claimed inside the database's own files, because what
 import contextlib
 import os
 import sqlite3
+from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
+from failover.model.errors import StoreUnavailable
+from failover.model.store_space import Space
+
+T = TypeVar("T")
 RESERVE_BYTES = 16 * 1024 * 1024
 RETRY_S = 60.0
 """Pause between two attempts to make the file again."""
@@ -40,6 +46,20 @@ class DiskReserve:
             self.warning = ""
         else:
             self.warning = self._sentence(free)
+
+    def write(self, connection: sqlite3.Connection, function: Callable[[], T]) -> T:
+        """Runs a transaction. If the disk is full, runs it again with the room of the reserve and of the write-ahead log."""
+        try:
+            return function()
+        except sqlite3.Error as error:
+            if not is_full(error):
+                raise
+        let_go = self.let_go()
+        reuse_log(connection)
+        result = function()
+        if let_go:
+            claim(connection, self.size)
+        return result
 
     def let_go(self) -> bool:
         """Delete the file, because the disk is full. Returns False if there is none."""
@@ -75,6 +95,21 @@ class DiskReserve:
             f"the disk of {self._path.parent} is full ({free >> 20} MiB free) and the journal uses its reserve: make room there, "
             f"at least {2 * self.size >> 20} MiB"
         )
+
+
+def volume_of(connection: sqlite3.Connection, directory: Path) -> Space:
+    """The file system of a state directory, as `df` counts it. Raises StoreUnavailable."""
+    try:
+        disk = os.statvfs(directory)
+    except OSError as error:
+        raise StoreUnavailable(f"the size of {directory} is unknown: {error.strerror}") from None
+    pages, page_bytes = (
+        connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("freelist_count", "page_size")
+    )
+    used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize
+    return Space(
+        used_bytes=max(0, used - pages * page_bytes), size_bytes=used + disk.f_bavail * disk.f_frsize
+    )
 
 
 def is_full(error: sqlite3.Error) -> bool:

@@ -3,22 +3,27 @@
 import asyncio
 import json
 import sqlite3
+import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
 from failover.execution.runs.hash_chain import Line, genesis, verify
-from failover.model.errors import StoreDoubt
+from failover.model.errors import StoreDoubt, StoreUnavailable
+from failover.model.store_space import Space
+from failover.store.disk_reserve import DiskReserve, volume_of
 from failover.store.opening import (
     connect,
     create_if_missing,
     in_store_thread,
     insert_lines,
     install_id_of,
+    refuse_newer,
     transaction,
 )
-from failover.store.schema import ATTACHED_KEY, COPY_FILE, COPY_ID, COPY_STATE_KEY, SCHEMA_VERSION, version_of
+from failover.store.schema import ATTACHED_KEY, COPY_FILE, COPY_ID, COPY_STATE_KEY
+from failover.store.segments import seal_oldest, sealed_end
 
 T = TypeVar("T")
 Document = tuple[str, int, str]
@@ -32,6 +37,7 @@ class LocalCopy:
         self.path = directory / COPY_FILE
         self._thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="store-copy")
         self._database: sqlite3.Connection | None = None
+        self.reserve = DiskReserve(directory)
 
     async def run(self, work: Callable[[sqlite3.Connection], T]) -> T:
         def opened() -> T:
@@ -43,23 +49,41 @@ class LocalCopy:
     def _open(self) -> sqlite3.Connection:
         create_if_missing(self.path, (f"PRAGMA application_id = {COPY_ID}", "DELETE FROM meta"))
         database = connect(self.path, 3000)
-        if (database.execute("PRAGMA application_id").fetchone()[0], version_of(database)) != (
-            COPY_ID,
-            SCHEMA_VERSION,
-        ):
+        try:
+            if not _is_copy(database):
+                raise StoreDoubt(
+                    f"{self.path} is no copy of a store on etcd: move it away, and it is made anew"
+                )
+            refuse_newer(database, self.path)
+        except BaseException:
             database.close()
-            raise StoreDoubt(
-                f"{self.path} is no copy that this release has made: move it away, and it is made anew"
-            )
+            raise
         database.execute("PRAGMA synchronous = NORMAL")  # etcd has made it durable
         return database
 
     async def _write(self, work: Callable[[sqlite3.Connection], object]) -> None:
         def write(database: sqlite3.Connection) -> None:
             with transaction(database):
+                if not _is_copy(database):
+                    raise StoreUnavailable("this controller's store was detached from etcd")
                 work(database)
 
-        await self.run(write)
+        await self.run(lambda database: self.reserve.write(database, lambda: write(database)))
+
+    async def volume(self) -> Space:
+        """Also makes the reserve anew once the disk has room for it."""
+
+        def measure(database: sqlite3.Connection) -> Space:
+            self.reserve.keep(time.monotonic())
+            return volume_of(database, self.path.parent)
+
+        return await self.run(measure)
+
+    async def seal(self) -> bool:
+        return await seal_oldest(self.run, self._write)
+
+    async def sealed_until(self) -> int:
+        return (await self.run(sealed_end))[0]
 
     async def standing(self) -> tuple[str, int, str]:
         """(install id, sequence, hash of the last entry); "" and 0 where there is none."""
@@ -134,6 +158,10 @@ class LocalCopy:
         except RuntimeError:
             return  # already closed
         self._thread.shutdown(wait=False)
+
+
+def _is_copy(database: sqlite3.Connection) -> bool:
+    return bool(database.execute("PRAGMA application_id").fetchone()[0] == COPY_ID)
 
 
 def _head(database: sqlite3.Connection) -> tuple[int, str]:

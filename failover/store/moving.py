@@ -10,11 +10,13 @@ from pathlib import Path
 from failover.model.errors import StoreUnavailable, UsageError
 from failover.store.address import EtcdAddress, note_address
 from failover.store.backends import backend_of
+from failover.store.disk_reserve import DiskReserve
 from failover.store.local_copy import LocalCopy
 from failover.store.opening import connect, sync_directory, transaction, translated
 from failover.store.reader import NoStore, open_reader
 from failover.store.schema import (
     APPLICATION_ID,
+    AT_DETACH_KEY,
     ATTACHED_KEY,
     ATTACHING_KEY,
     COPY_FILE,
@@ -25,6 +27,7 @@ from failover.store.schema import (
 )
 
 PUT_DOCUMENT = "INSERT INTO documents VALUES (?, 1, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value"
+FORGET_DETACH = f"DELETE FROM meta WHERE key = '{DETACHED_KEY}' OR key GLOB '{AT_DETACH_KEY}*'"  # noqa: S608
 
 
 def detached_from(state: Path) -> str:
@@ -44,6 +47,7 @@ async def follow_store(state: Path, address: EtcdAddress) -> bool:
 
     A store of its own is set aside, once etcd has all of it.
     """
+    finish_detach(state)
     try:
         if (state / FILE_NAME).exists():
             if detached_from(state) == address.prefix:
@@ -84,20 +88,63 @@ def set_aside(file: Path) -> None:
 
 
 def detach(state: Path, prefix: str, epoch: int, documents: dict[str, str]) -> None:
-    """Makes a store from the copy, whose next leader has an epoch above this one. It blocks. Raises StoreError."""
-    with _new_store(state / COPY_FILE, state) as store:
-        store.execute("INSERT INTO meta VALUES (?, ?)", (DETACHED_KEY, prefix))
-        store.execute(
-            "INSERT OR REPLACE INTO leadership VALUES (1, ?, 'nobody', '', 0, '', 0, 0, 1)", (epoch,)
-        )
-        store.executemany(PUT_DOCUMENT, documents.items())
+    """Turns the copy itself into a store, whose next leader has an epoch above this one. It blocks. Raises StoreError.
+
+    One small transaction decides it, so it also works on a volume that is nearly full.
+    """
+
+    def convert() -> None:
+        with transaction(store):
+            _mark_as(store, APPLICATION_ID)
+            store.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (DETACHED_KEY, prefix))
+            store.execute(
+                "INSERT OR REPLACE INTO leadership VALUES (1, ?, 'nobody', '', 0, '', 0, 0, 1)", (epoch,)
+            )
+            store.executemany(
+                "INSERT OR IGNORE INTO meta SELECT ? || key, value FROM documents WHERE key = ?",
+                [(AT_DETACH_KEY, key) for key in documents],
+            )
+            store.executemany(PUT_DOCUMENT, documents.items())
+
+    if not (state / COPY_FILE).exists():
+        raise StoreUnavailable(f"{state} has no copy of a store on etcd")
+    try:
+        with closing(connect(state / COPY_FILE, 3000)) as store:
+            DiskReserve(state).write(store, convert)
+    except sqlite3.Error as error:
+        raise translated(error, state / COPY_FILE) from None
+    finish_detach(state)
+
+
+def finish_detach(state: Path) -> None:
+    """Gives a detached copy the name of a store. A start repeats this after a crash. Raises StoreError."""
+    file = state / COPY_FILE
+    try:
+        if not file.exists() or (state / FILE_NAME).exists():
+            return
+        with closing(connect(file, 10_000)) as database:
+            if database.execute("PRAGMA application_id").fetchone()[0] != APPLICATION_ID:
+                return
+            # The write-ahead log does not follow the new name, so it must be empty.
+            if database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]:
+                raise StoreUnavailable(
+                    f"{file} is detached, but another process reads it: restart the controller"
+                )
+        file.rename(state / FILE_NAME)
+        sync_directory(state)
+        for suffix in ("-wal", "-shm"):
+            file.with_name(file.name + suffix).unlink(missing_ok=True)
+    except sqlite3.Error as error:
+        raise translated(error, file) from None
+    except OSError as error:
+        raise StoreUnavailable(f"the state directory {state} is not usable: {error}") from None
 
 
 def become_copy(state: Path, epoch: int, mark: str) -> None:
     """Makes a detached store the copy of its attach, and sets the store aside, last. It blocks. Raises StoreError, OSError."""
     set_aside(state / COPY_FILE)
     with _new_store(state / FILE_NAME, state, COPY_FILE) as copy:
-        copy.execute("DELETE FROM meta WHERE key = ?", (DETACHED_KEY,))
+        copy.execute(FORGET_DETACH)
         copy.executemany(
             "INSERT INTO meta VALUES (?, ?)", ((ATTACHED_KEY, str(epoch)), (ATTACHING_KEY, mark))
         )
@@ -117,13 +164,18 @@ def back_up(state: Path, target: Path, **amended: Callable[[str], str]) -> tuple
     if backend_of(target):
         raise UsageError(f"{target} has a store already: name a new directory")
     with _new_store(state / backend.marker, target) as store:
-        store.execute("DELETE FROM meta WHERE key = ?", (DETACHED_KEY,))
+        store.execute(FORGET_DETACH)
         store.execute("UPDATE leadership SET released = 1")
         for key, amend in amended.items():
             row = store.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
             store.execute(PUT_DOCUMENT, (key, amend(row[0] if row else "")))
     with open_reader(target) as reader:
         return reader.head()
+
+
+def _mark_as(database: sqlite3.Connection, application_id: int) -> None:
+    database.execute(f"PRAGMA application_id = {application_id}")
+    database.execute("DELETE FROM meta WHERE key IN (?, ?, ?)", (COPY_STATE_KEY, ATTACHED_KEY, ATTACHING_KEY))
 
 
 @contextmanager
@@ -138,10 +190,7 @@ def _new_store(source: Path, state: Path, name: str = FILE_NAME) -> Iterator[sql
         with closing(connect(source, 3000)) as copy, closing(connect(draft, 3000)) as store:
             copy.backup(store)
             with transaction(store):
-                store.execute(f"PRAGMA application_id = {COPY_ID if name == COPY_FILE else APPLICATION_ID}")
-                store.execute(
-                    "DELETE FROM meta WHERE key IN (?, ?, ?)", (COPY_STATE_KEY, ATTACHED_KEY, ATTACHING_KEY)
-                )
+                _mark_as(store, COPY_ID if name == COPY_FILE else APPLICATION_ID)
                 yield store
         draft.rename(state / name)
         sync_directory(state)

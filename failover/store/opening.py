@@ -15,7 +15,14 @@ from typing import TypeVar
 
 from failover.execution.runs.hash_chain import Line, genesis, verify
 from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
-from failover.store.schema import APPLICATION_ID, COPY_ID, SCHEMA_VERSION, migrate, version_of
+from failover.store.schema import (
+    APPLICATION_ID,
+    COPY_ID,
+    SCHEMA_VERSION,
+    migrate,
+    version_of,
+)
+from failover.store.segments import line_of_row, sealed_end, segment_after
 
 T = TypeVar("T")
 TAIL_CHECKED = 500
@@ -71,7 +78,8 @@ def _fill(draft: Path, statements: Sequence[str]) -> None:
     connection = connect(draft, 1000)
     try:
         connection.execute("PRAGMA journal_mode = WAL")
-        migrate(connection)
+        with transaction(connection):
+            migrate(connection)
         connection.execute("INSERT INTO meta VALUES ('install_id', ?)", (str(uuid.uuid4()),))
         for statement in statements:
             connection.execute(statement)
@@ -107,12 +115,7 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
         )
     if mark != APPLICATION_ID:
         raise StoreDoubt(f"{path} is a database of another program; use another state directory")
-    version = version_of(connection)
-    if version > SCHEMA_VERSION:
-        raise StoreDoubt(
-            f"{path} was written by a newer version of failover (schema {version}; this one knows {SCHEMA_VERSION}): "
-            "use that version"
-        )
+    refuse_newer(connection, path)
     problem = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
     if problem != "ok":
         raise StoreDoubt(f"{path} is damaged ({problem}); {_RESTORE}")
@@ -120,8 +123,15 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
         raise StoreUnavailable(
             f"{path} cannot have a write-ahead log: use a local disk instead of a network share"
         )
-    migrate(connection)
     _check_ends(connection, path)
+
+
+def refuse_newer(connection: sqlite3.Connection, path: Path) -> None:
+    if (version := version_of(connection)) > SCHEMA_VERSION:
+        raise StoreDoubt(
+            f"{path} was written by a newer version of failover (schema {version}; this one knows {SCHEMA_VERSION}): "
+            "use that version"
+        )
 
 
 def install_id_of(connection: sqlite3.Connection) -> str:
@@ -142,34 +152,20 @@ def _check_ends(connection: sqlite3.Connection, path: Path) -> None:
     if not rows:
         return
     first = connection.execute("SELECT * FROM journal ORDER BY sequence LIMIT 1").fetchone()
-    fault = verify([line_of_row(first)], first_previous=genesis(install_id_of(connection)))
+    start, (sealed, digest) = genesis(install_id_of(connection)), sealed_end(connection)
+    if (oldest := segment_after(connection, 0)) is not None and (oldest.first, oldest.previous_hash) != (
+        1,
+        start,
+    ):
+        raise StoreDoubt(
+            f"{path}: the journal does not begin with this installation's first entry; {_RESTORE}"
+        )
+    fault = verify([line_of_row(first)], first_previous=digest or start, first_sequence=sealed + 1)
     if fault is None:
         lines = [line_of_row(row) for row in reversed(rows)]
         fault = verify(lines, first_previous=lines[0].previous_hash, first_sequence=lines[0].sequence)
     if fault is not None:
         raise StoreDoubt(f"{path}: the journal's hash chain is broken: {fault.sentence}; {_RESTORE}")
-
-
-def line_of_row(row: tuple[int, int, str, str, str, str, str]) -> Line:
-    """A row of the journal as the hash chain uses it."""
-    sequence, epoch, at, run, text, previous_hash, digest = row
-    return Line(
-        sequence=sequence,
-        epoch=epoch,
-        at=at,
-        run=run,
-        text=text,
-        previous_hash=previous_hash,
-        hash=digest,
-    )
-
-
-def select_lines(connection: sqlite3.Connection, after: int, run: str | None, limit: int) -> Iterator[Line]:
-    where, arguments = (
-        ("", (after, limit)) if run is None else ("AND run = ? AND run <> ''", (after, run, limit))
-    )
-    sql = f"SELECT * FROM journal WHERE sequence > ? {where} ORDER BY sequence LIMIT ?"  # noqa: S608
-    return map(line_of_row, connection.execute(sql, arguments))
 
 
 def insert_lines(connection: sqlite3.Connection, lines: Sequence[Line]) -> None:

@@ -5,14 +5,18 @@ it.
 import sqlite3
 
 FILE_NAME = "failover.db"
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
+UNSEALED_VERSION = 1
+"""A file keeps this version until its first segment is sealed, so that earlier releases can open it until then."""
 APPLICATION_ID = 0x46414C56  # "FALV": marks a database of failover
 COPY_FILE = "copy.db"
 COPY_ID = 0x46414C43  # "FALC": marks a copy of a store on etcd
 COPY_STATE_KEY, DETACHED_KEY = "copy", "detached"
 """In the table `meta`: of a copy, how it stands; of a store that was a copy, the prefix that it was detached from."""
+AT_DETACH_KEY = "at-detach/"
+"""Likewise, of a detached store: begins the key of each document that the detach has replaced, with its text before that."""
 ATTACHED_KEY, ATTACHING_KEY = "attached", "attaching"
-"""Likewise, of a copy: the epoch of the last attach before it began; the mark in etcd of the attach that has made it."""
+"""In the table `meta` of a copy: the epoch of the last attach before it began; the mark in etcd of the attach that has made it."""
 
 _V1 = (
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT",
@@ -41,7 +45,18 @@ _V1 = (
     f"PRAGMA application_id = {APPLICATION_ID}",
 )
 
-MIGRATIONS: dict[int, tuple[str, ...]] = {1: _V1}
+_V2 = (
+    """CREATE TABLE segments (
+        last INTEGER PRIMARY KEY,
+        first INTEGER NOT NULL,
+        previous_hash TEXT NOT NULL,
+        hash TEXT NOT NULL,
+        data BLOB NOT NULL
+    ) STRICT""",
+    "CREATE TABLE segment_runs (run TEXT, last INTEGER, PRIMARY KEY (run, last)) STRICT, WITHOUT ROWID",
+)
+
+MIGRATIONS: dict[int, tuple[str, ...]] = {1: _V1, 2: _V2}
 """The statements that lead to each version from the one before. A released version is never edited."""
 
 
@@ -50,20 +65,12 @@ def version_of(connection: sqlite3.Connection) -> int:
     return int(connection.execute("PRAGMA user_version").fetchone()[0])
 
 
-def migrate(connection: sqlite3.Connection) -> None:
-    """Bring a file up to SCHEMA_VERSION, one version per transaction. If two processes do it at once, one waits."""
-    while version_of(connection) < SCHEMA_VERSION:
-        connection.execute("BEGIN IMMEDIATE")
-        try:
-            number = version_of(connection) + 1
-            for statement in MIGRATIONS.get(number, ()):
-                connection.execute(statement)
-            if number <= SCHEMA_VERSION:
-                connection.execute(f"PRAGMA user_version = {number}")
-            connection.execute("COMMIT")
-        except sqlite3.DatabaseError:
-            connection.execute("ROLLBACK")
-            raise
+def migrate(connection: sqlite3.Connection, version: int = UNSEALED_VERSION) -> None:
+    """Brings a file up to this version, inside the caller's transaction."""
+    for number in range(version_of(connection) + 1, version + 1):
+        for statement in MIGRATIONS[number]:
+            connection.execute(statement)
+        connection.execute(f"PRAGMA user_version = {number}")
 
 
 CONFINEMENT_FILE = "pushed-policy.json"

@@ -18,7 +18,8 @@ from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreUnavaila
 from failover.model.ids import Epoch
 from failover.model.journal import Entry, JournalEntry
 from failover.model.ports import Clock, Lease
-from failover.store.disk_reserve import RESERVE_BYTES, DiskReserve, claim, is_full, reuse_log
+from failover.model.store_space import Space
+from failover.store.disk_reserve import RESERVE_BYTES, DiskReserve, volume_of
 from failover.store.journal_lines import chained, entry_of
 from failover.store.opening import (
     connect,
@@ -26,11 +27,11 @@ from failover.store.opening import (
     insert_lines,
     install_id_of,
     open_file,
-    select_lines,
     transaction,
 )
 from failover.store.processes import identity, provably_gone
 from failover.store.schema import FILE_NAME
+from failover.store.segments import seal_oldest, sealed_end, select_lines
 
 T = TypeVar("T")
 BUSY_TIMEOUT_MS = 3000
@@ -184,6 +185,22 @@ class SQLiteStore:
         """(sequence, hash) of the last entry; (0, genesis) for an empty journal. Vantages remember it (I28)."""
         return await self._read(lambda: self._head(self._for_reading))
 
+    async def volume(self) -> Space:
+        return await self._read(lambda: volume_of(self._for_reading, self._path.parent))
+
+    async def seal(self) -> bool:
+        def write(work: Callable[[sqlite3.Connection], object]) -> None:
+            with transaction(self._for_writing):
+                work(self._for_writing)
+
+        return await seal_oldest(
+            lambda work: self._read(lambda: work(self._for_reading)),
+            lambda work: self._write(lambda: write(work)),
+        )
+
+    async def sealed_until(self) -> int:
+        return await self._read(lambda: sealed_end(self._for_reading)[0])
+
     # -- leadership ----------------------------------------------------------------------------------------------------
 
     async def acquire(
@@ -318,21 +335,9 @@ class SQLiteStore:
             raise StaleEpoch(f"epoch {epoch} no longer acts; {acting} does")
 
     async def _write(self, function: Callable[[], T]) -> T:
-        """Run a transaction. If the disk is full, run it again with the room of the reserve and of the write-ahead log."""
-
         def write() -> T:
             self._require_same_file()
-            try:
-                return function()
-            except sqlite3.Error as error:
-                if not is_full(error) or self._writer is None:
-                    raise
-            let_go = self._reserve.let_go()
-            reuse_log(self._writer)
-            result = function()
-            if let_go:
-                claim(self._writer, self._reserve.size)
-            return result
+            return function() if self._writer is None else self._reserve.write(self._writer, function)
 
         return await in_store_thread(self._writing, write, self._path)
 

@@ -39,7 +39,10 @@ class SQLiteReader:
         self.close()
 
     def _check(self) -> None:
-        if self._query("PRAGMA application_id", ())[0][0] != (COPY_ID if self._is_copy else APPLICATION_ID):
+        marks = (
+            (COPY_ID, APPLICATION_ID) if self._is_copy else (APPLICATION_ID,)
+        )  # a detach marks a copy before it renames it
+        if self._query("PRAGMA application_id", ())[0][0] not in marks:
             raise NoStore(f"{self._path} is not a database of failover")
         if self._query("PRAGMA user_version", ())[0][0] > SCHEMA_VERSION:
             raise NoStore(f"{self._path} was written by a newer version of failover: run that version")
@@ -73,18 +76,18 @@ class SQLiteReader:
 
     def entries(self, *, after: int = 0, run: str | None = None, limit: int = 10_000) -> list[dict[str, Any]]:
         """Journal entries as plain data, in order. `text` is the entry exactly as it was written and hashed."""
-        where, arguments = (
-            ("", (after, limit)) if run is None else ("AND run = ? AND run <> ''", (after, run, limit))
-        )
-        rows = self._query(
-            f"SELECT sequence, epoch, at, run, entry, previous_hash, hash FROM journal WHERE sequence > ? {where} "  # noqa: S608
-            "ORDER BY sequence LIMIT ?",
-            arguments,
-        )
+        from failover.model.errors import StoreDoubt
+        from failover.store.segments import select_lines
+
+        try:
+            lines = select_lines(self._connection, after, run, limit)
+        except (sqlite3.DatabaseError, StoreDoubt) as error:
+            raise NoStore(f"{self._path} cannot be read: {error}") from None
         names = ("sequence", "epoch", "at", "run", "text", "previous_hash", "hash")
         return [
-            {**dict(zip(names, row, strict=True)), "entry": self._plain(row[4], f"journal entry {row[0]}")}
-            for row in rows
+            {name: getattr(one, name) for name in names}
+            | {"entry": self._plain(one.text, f"journal entry {one.sequence}")}
+            for one in lines
         ]
 
     def tail(self, count: int) -> list[dict[str, Any]]:

@@ -69,17 +69,26 @@ def _controller_word(writer: dict[str, Any], leader: dict[str, Any] | None, age_
 
 def entries_in(reader: "StoreReader", *, run: str | None = None, after: int = 0) -> "list[JournalEntry]":
     """The entries of one run, or all, decoded. Raises NoStore for an entry that cannot be read."""
+    entries: list[JournalEntry] = []
+    while page := page_in(reader, after=entries[-1].sequence if entries else after, run=run):
+        entries += page
+    return entries
+
+
+def page_in(
+    reader: "StoreReader", *, after: int, run: str | None = None, limit: int = 10_000
+) -> "list[JournalEntry]":
+    """At most `limit` entries, decoded. Raises NoStore for an entry that cannot be read."""
     from failover.model.codec import from_plain
     from failover.model.journal import JournalEntry
 
     entries: list[JournalEntry] = []
     try:
-        while page := reader.entries(after=after, run=run):
-            for row in page:
-                entries.append(
-                    from_plain(JournalEntry, {key: item for key, item in row.items() if key != "text"})
-                )
-                after = row["sequence"]
+        for row in reader.entries(after=after, run=run, limit=limit):
+            entries.append(
+                from_plain(JournalEntry, {key: item for key, item in row.items() if key != "text"})
+            )
+            after = row["sequence"]
     except ValueError as error:
         place = f"the entry after {after} of the journal cannot be read"
         raise NoStore(f"{place}: {error}; `failover audit verify` checks the chain") from None

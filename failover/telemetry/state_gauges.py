@@ -30,6 +30,11 @@ OF_DRILLS = {
 """By the key of the figure: name, help and labels."""
 
 
+def _labels(what: str, name: str) -> list[str]:
+    """The name of a member of etcd is not ours, and may have a slash."""
+    return [name] if what == "quota" else name.split("/")
+
+
 class StateGauges:
     """Follows the events of conditions and figures. A series ends with what it measures."""
 
@@ -50,6 +55,12 @@ class StateGauges:
         self._labelled = {
             "ready": gauge(
                 "application_ready_replicas", "Ready replicas in clusters that serve clients", "application"
+            ),
+            "volume": gauge(
+                "store_volume_used_ratio", "The used share of a controller's volume", "controller"
+            ),
+            "quota": gauge(
+                "store_quota_used_ratio", "The used share of the quota of a member of etcd", "member"
             ),
             "wanted": gauge("application_wanted_replicas", "Replicas that clients need", "application"),
             "service": gauge(
@@ -97,14 +108,14 @@ class StateGauges:
             if what == "verdict" and figures.get(key) != value:
                 self._verdict.remove(name, value)
             elif what in self._labelled and key not in figures:
-                self._labelled[what].remove(*name.split("/"))
+                self._labelled[what].remove(*_labels(what, name))
         for key, value in figures.items():
             what, _, name = key.partition(":")
             if what == "verdict":
                 self._verdict.labels(name, value).set(1)
             else:
                 (
-                    self._labelled[what].labels(*name.split("/"))
+                    self._labelled[what].labels(*_labels(what, name))
                     if what in self._labelled
                     else self._flags[what]
                 ).set(float(value))

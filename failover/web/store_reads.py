@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from failover.controller.state.checkpoint import CHECKPOINT_KEY
 from failover.controller.state.deletions import DELETIONS_KEY
 from failover.controller.state.releases import RELEASE_KEY
 from failover.model.api import ENTRIES_MAX, Page
@@ -54,6 +55,9 @@ class StoreReads:
     async def deployed(self, application: str) -> bytes:
         found = await self._store.get(f"{RELEASE_KEY}{application}" if application else DELETIONS_KEY)
         return (found or (0, "null"))[1].encode()
+
+    async def checkpoint(self) -> bytes:
+        return (await self._store.get(CHECKPOINT_KEY) or (0, "null"))[1].encode()
 
     async def _share(self, name: str, head: int, read: Callable[[], Any]) -> bytes:
         at, known, found = self._shared.get(name, (0.0, -1, None))

@@ -123,6 +123,8 @@ class UserApi:
             return await self._reads.journal(request)
         if isinstance(request, api.OfApplication):
             return await self._reads.deployed(request.application)
+        if route is api.CHECKPOINT:
+            return await self._reads.checkpoint()
         if route is not api.HELLO:
             return await (self._reads.status if route is api.STATUS else self._reads.standing)(head)
         name, acting = controller.ports.identity.holder, controller.acting
@@ -138,6 +140,7 @@ class UserApi:
             doubts=bool(controller.context.doubt),
             no_store=without_store(controller.context),
             first_readings=controller.first_readings,
+            loading=not controller.loaded.is_set(),
         )
 
     async def _leader(self) -> str:

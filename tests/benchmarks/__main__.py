@@ -26,6 +26,7 @@ from tests.benchmarks import (
     real_loss,
     remote,
     telling,
+    years,
 )
 from tests.benchmarks.planner import figures as planner
 
@@ -45,6 +46,8 @@ BENCHMARKS = {
     "etcd-faults": etcd_faults.measure,
     "install": installing.measure,
     "long-journal": etcd.measure_long_journal,
+    "journal-month": years.measure_month,
+    "journal-year": years.measure_year,
     "dns-race": dns.measure_race,
     "dns-flip": dns.measure_flip,
     "dns-load": dns.measure_load,

@@ -116,7 +116,7 @@ def measure_long_journal() -> list[Figure]:
     """Drains and failbacks of 100 applications, on SQLite. A controller on etcd reads the same from its copy."""
     with tempfile.TemporaryDirectory(prefix="bench-") as folder:
         found = []
-        for work in (_write_journal, _start, _start):  # the first start writes the checkpoint
+        for work in (_write_journal, start_on, start_on):  # the first start writes the checkpoint
             with ProcessPoolExecutor(1, mp_context=get_context("spawn")) as pool:
                 found.append(pool.submit(work, Path(folder)).result())
     _, first, (start_s, stall_ms, memory) = found
@@ -166,7 +166,7 @@ def _in_week(entry: Any, first_run: str, number: int) -> Any:
     )
 
 
-def _start(folder: Path) -> Any:
+def start_on(folder: Path) -> Any:
     async def start() -> tuple[float, float, float]:
         fleet, began, stall_s = TwinFleet(policy(), SystemClock(), seed=1), time.monotonic(), 0.0
         controller = fleet.boot(await SQLiteStore.open(folder, SystemClock()))

@@ -10,7 +10,7 @@ import pytest
 
 from failover.controller import journal_reader
 from failover.controller.state import journal_state
-from failover.controller.state.checkpoint import CHECKPOINT_KEY, code_digest, frozen, state_in, text_of
+from failover.controller.state.checkpoint import CHECKPOINT_KEY, FORMAT, frozen, state_in, text_of
 from failover.controller.state.journal_state import JournalState
 from failover.controller.state.run_history import RunHistory
 from failover.lab.virtual import run_virtual
@@ -85,7 +85,7 @@ def test_a_start_uses_only_a_checkpoint_that_fits(fault: str, monkeypatch: pytes
         text = text_of(
             frozen(replace(saved, origin="seen", hash="other" if fault == "journal" else saved.hash))
         )
-        edit = {"release": (code_digest(), "0"), "damage": ("nginx", "nginy")}.get(fault, ("", ""))
+        edit = {"release": (FORMAT, "0"), "damage": ("nginx", "nginy")}.get(fault, ("", ""))
         fleet.disk.documents[CHECKPOINT_KEY] = (1, text.replace(*edit))
         assert json.loads(text)
         controller = fleet.boot()

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from failover.execution.runs.hash_chain import ChainFault, Line, genesis, line_of, verify, verify_anchors
 from failover.lab.twins.store import TwinStore
 from failover.store.etcd.store import EtcdStore
-from failover.store.opening import select_lines
+from failover.store.segments import select_lines
 from failover.store.sqlite import ALL, SQLiteStore
 
 

@@ -9,7 +9,7 @@ from failover.store.errors import NoStore
 
 
 class RemoteReader:
-    """A `StoreReader`. Of the documents it has the status, the deploys and the deletions. `patient`: it waits for a new leader. Its methods raise Stop."""
+    """A `StoreReader`. Of the documents it has the status, the checkpoint, the deploys and the deletions. `patient`: it waits for a new leader. Its methods raise Stop."""
 
     def __init__(self, remote: Remote, *, patient: bool) -> None:
         self._remote, self._patient = remote, patient
@@ -29,6 +29,8 @@ class RemoteReader:
     def document(self, key: str) -> Any:
         if key.partition("/")[0] in ("releases", "deletions"):
             return self._get(api.DEPLOYED, api.OfApplication(application=key.partition("/")[2]))
+        if key == "checkpoint":
+            return self._get(api.CHECKPOINT, api.Nothing())
         if key != "status":
             raise NoStore(f"the document {key} can be read only on a controller's machine")
         return self._get(api.STATUS, api.Nothing())

@@ -146,6 +146,7 @@ class Rollout:
             if (
                 site.name not in hellos
                 or hellos[site.name].get("no_store")
+                or hellos[site.name].get("loading")
                 or not any(one["acting"] for one in hellos.values())
             ):
                 yield f"{site.name}: its new controller does not follow the store yet, so the others stay as they are"

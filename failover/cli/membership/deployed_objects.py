@@ -7,15 +7,13 @@ from dataclasses import dataclass, field
 from failover.cli import exit_codes
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.views.history import load_entries
+from failover.cli.views.journal_reading import journal_state
 from failover.controller.state.deletions import DELETIONS_KEY
 from failover.controller.state.releases import RELEASE_KEY, Deployed
-from failover.execution.runs.fold import apply, drafted
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.model.codec import DecodeError, from_newer
 from failover.model.deletion import Deletion
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.journal import EffectRecorded, JournalEntry, Run, StepDone
 from failover.model.objects import Manifest, Manifests, Release, WantedObject
 from failover.policy import LoadResult
 from failover.store.reader import NoStore, has_store
@@ -66,9 +64,9 @@ def read_deployed(place: Place, applications: Iterable[ApplicationName]) -> Depl
     if place.remote is None and not has_store(place.state):
         return DeployedObjects()
     try:
-        ledger = _ledger(load_entries(place))
-        owners = {row.application for _, rows in ledger for row in rows.values()}
         with place.reader() as reader:
+            ledger = journal_state(reader).ledger  # the saved ledgers may be behind the journal
+            owners = {row.application for _, rows in ledger for row in rows.values()}
             saved = {
                 name: reader.document(f"{RELEASE_KEY}{name}") for name in sorted({*applications, *owners})
             }
@@ -82,23 +80,6 @@ def read_deployed(place: Place, applications: Iterable[ApplicationName]) -> Depl
         )
     except (NoStore, DecodeError) as error:
         raise Stop(exit_codes.ERROR, f"the rights that deployed objects need are unknown: {error}") from None
-
-
-def _ledger(entries: Iterable[JournalEntry]) -> ObjectLedger:
-    """Folded from the journal: the saved copy may be behind it."""
-    ledger, runs = ObjectLedger(), dict[str, Run]()
-    for entry in entries:
-        ledger.note_unanswered(entry.entry)
-        before = runs.get(entry.run)
-        run = apply(before and drafted(before), entry) if entry.run else None
-        if run is None:
-            continue
-        runs[entry.run] = run
-        if isinstance(entry.entry, EffectRecorded):
-            ledger.note(run, entry.entry)
-        elif isinstance(entry.entry, StepDone):
-            ledger.note_done(run, entry.entry)
-    return ledger
 
 
 def _in_any_cluster(release: Release) -> Iterable[WantedObject]:

@@ -11,6 +11,7 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.render import Colour, Coloured
 from failover.cli.suggestions import no_such
+from failover.cli.views.journal_reading import PAGE, of_latest_runs, of_run
 from failover.cli.views.journal_text import overriding
 from failover.cli.views.status_tables import run_table, state_of_run
 from failover.execution.guards.rules import unexplained_overrides
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
     from failover.execution.drills.report import Promise
     from failover.model.journal import JournalEntry, Run
 
+RUNS_SEARCHED = 20
+
 
 def journal_head(place: Place) -> int:
     """Sequence number of the last entry, 0 for none."""
@@ -29,19 +32,21 @@ def journal_head(place: Place) -> int:
         return reader.head()[0]
 
 
-def load_entries(place: Place) -> "list[JournalEntry]":
-    """The whole journal, decoded. Raises NoStore for an entry that cannot be read."""
-    with place.reader() as reader:
-        return entries_in(reader)
-
-
 def entries_about(place: Place, name: str) -> "list[JournalEntry]":
-    """The entries that `find_run` needs: over a network, those of the run alone if there is one of this name."""
+    """The entries that `find_run` needs: those of the run with this name, or else those of the latest runs."""
+    from failover.model.journal import RunOpened
+    from failover.model.plan import RunKind
+
     with place.reader() as reader:
-        own = (
-            entries_in(reader, run=name) if place.remote is not None and name not in ("last", DRILLS) else []
-        )
-        return own or entries_in(reader)
+        if name != "last":
+            return (of_run(reader, name) if name != DRILLS else []) or of_latest_runs(reader, RUNS_SEARCHED)
+        count = RUNS_SEARCHED
+        while True:
+            entries = of_latest_runs(reader, count)
+            kinds = [one.entry.plan.run_kind for one in entries if isinstance(one.entry, RunOpened)]
+            if len(kinds) < count or set(kinds) != {RunKind.PREPARATION}:
+                return entries
+            count *= 4
 
 
 def drill_entries(place: Place) -> "list[JournalEntry]":
@@ -63,7 +68,8 @@ def show_history(place: Place, limit: int, output: render.Format) -> None:
     from failover.controller.status.run_rows import run_row
     from failover.execution.runs.fold import fold
 
-    rows = [run_row(run) for run in fold(load_entries(place)).values()][-limit:]
+    with place.reader() as reader:
+        rows = [run_row(run) for run in fold(of_latest_runs(reader, limit)).values()][-limit:]
     if not render.data(rows, output):
         run_table(rows).write(wide=output is render.Format.WIDE)
 
@@ -198,22 +204,19 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
     from failover.execution.runs.hash_chain import Line, genesis, verify, verify_anchors
 
     noted = [_anchor(text) for text in anchors]
-    reader = place.reader()
-    try:
-        lines, after = [], 0
-        while page := reader.entries(after=after):
-            lines += [Line(**{key: item for key, item in row.items() if key != "entry"}) for row in page]
-            after = page[-1]["sequence"]
-        fault = verify(lines, first_previous=genesis(reader.install_id())) or verify_anchors(lines, noted)
-    finally:
-        reader.close()
-    if fault is not None:
+    wanted, anchored = dict(noted), list[Line]()
+    with place.reader() as reader:
+        head, digest, fault = 0, genesis(reader.install_id()), None
+        while fault is None and (page := reader.entries(after=head, limit=PAGE)):
+            lines = [Line(**{key: item for key, item in row.items() if key != "entry"}) for row in page]
+            fault = verify(lines, first_previous=digest, first_sequence=head + 1)
+            anchored += (one for one in lines if one.sequence in wanted)
+            head, digest = lines[-1].sequence, lines[-1].hash
+    if (fault := fault or verify_anchors(anchored, noted)) is not None:
         raise Stop(exit_codes.ERROR, fault.sentence)
-    render.line(
-        f"{len(lines)} entries, the chain holds" + (f" and {len(noted)} anchors stand" if noted else "")
-    )
-    if lines:
-        render.line(f"head {lines[-1].sequence}:{lines[-1].hash}")
+    render.line(f"{head} entries, the chain holds" + (f" and {len(noted)} anchors stand" if noted else ""))
+    if head:
+        render.line(f"head {head}:{digest}")
         render.print_message(
             "note the head elsewhere: `--anchor` proves later that nothing was cut off or written anew"
         )

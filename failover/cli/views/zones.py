@@ -5,7 +5,7 @@ On the controller's machine it asks the providers itself, and needs no controlle
 
 import asyncio
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -14,15 +14,14 @@ from failover.cli import exit_codes, render
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.policy_source import policy_of
-from failover.cli.views.history import load_entries
+from failover.cli.views.journal_reading import journal_state, newest_first
 from failover.cli.zone_requests import local_document
 from failover.controller.zone_checks import Decided, zone_status, zone_verification
-from failover.execution.runs.fold import fold
 from failover.model import api
 from failover.model.codec import to_plain
 from failover.model.dns_names import absolute_name
 from failover.model.errors import PolicyError, UsageError
-from failover.model.journal import EffectRecorded
+from failover.model.journal import EffectRecorded, IntentRecorded, JournalEntry
 from failover.model.text import without_name
 from failover.store.errors import NoStore
 
@@ -40,7 +39,8 @@ def _rows(place: Place, route: api.Route[api.Zones], zones: Sequence[str]) -> li
 def _decided(place: Place) -> Decided:
     """A journal that is missing or damaged is no error here."""
     try:
-        return Decided(runs=tuple(fold(load_entries(place)).values()))
+        with place.reader() as reader:
+            return Decided(runs=tuple(journal_state(reader).runs.values()))
     except NoStore as error:
         return Decided(unknown=f"what runs decided is not known, only what the primary holds: {error}")
 
@@ -161,40 +161,18 @@ def _lag(item: dict[str, Any]) -> str:
 
 def show_history(place: Place, name: str, limit: int, output: render.Format) -> None:
     """Newest last. Raises UsageError for a name that is neither in the journal nor a zone or a name of the policies."""
-    rows, known = [], set[str]()
-    entries = load_entries(place)
-    became = {
-        (entry.run, str(event.intent)): event.result.value
-        for entry in entries
-        if isinstance(event := entry.entry, EffectRecorded)
-    }
-    for entry in entries:
-        event = to_plain(entry.entry)
-        if event["kind"] != "intent" or event["intent"]["change"]["kind"] != "records":
-            continue
-        change = event["intent"]["change"]["change"]
-        for item in change["changes"]:
-            places = (_bare_name(item["after"]["name"]), change["zone"])
+    rows, known = list[dict[str, Any]](), set[str]()
+    with place.reader() as reader:
+        for row in _record_changes(newest_first(reader)):
+            places = (_bare_name(row["name"]), row["zone"])
             known.update(places)
-            if name and _bare_name(name) not in places:
-                continue
-            rows.append(
-                {
-                    "at": to_plain(entry.at),
-                    "zone": change["zone"],
-                    "name": item["after"]["name"],
-                    "type": item["after"]["record_type"],
-                    "before": _values_with_weights(item["before"]),
-                    "after": _values_with_weights(item["after"]),
-                    "run": entry.run,
-                    "epoch": event["intent"]["epoch"],
-                    "by": event["intent"]["actor"],
-                    "result": became.get((entry.run, event["intent"]["id"]), "unknown"),
-                }
-            )
+            if not name or _bare_name(name) in places:
+                rows.append(row)
+                if len(rows) == limit:
+                    break
     if name and not rows:
         _refuse_unknown(place, name, known)
-    rows = rows[-limit:]
+    rows.reverse()
     if not render.data(rows, output):
         render.table(
             ["AT", "ZONE", "NAME", "TYPE", "BEFORE", "AFTER", "RUN", "EPOCH", "BY", "RESULT"],
@@ -233,3 +211,29 @@ def _values_with_weights(held: dict[str, Any] | None) -> list[str]:
     if held.get("routing", "weighted") != "weighted":
         weights = ["on" if weight else "off" for weight in weights]
     return [f"{value} ({weight})" for value, weight in zip(held["values"], weights, strict=True)]
+
+
+def _record_changes(entries: Iterable[JournalEntry]) -> Iterator[dict[str, Any]]:
+    """A row for each changed record set. The entries come newest first, so a result is known before its intent."""
+    became: dict[tuple[str, str], str] = {}
+    for entry in entries:
+        if isinstance(entry.entry, EffectRecorded):
+            became.setdefault((entry.run, str(entry.entry.intent)), entry.entry.result.value)
+        if not isinstance(entry.entry, IntentRecorded):
+            continue
+        intent = to_plain(entry.entry.intent)
+        result = became.pop((entry.run, intent["id"]), "unknown")
+        change = intent["change"]["change"] if intent["change"]["kind"] == "records" else {"changes": []}
+        for item in reversed(change["changes"]):
+            yield {
+                "at": to_plain(entry.at),
+                "zone": change["zone"],
+                "name": item["after"]["name"],
+                "type": item["after"]["record_type"],
+                "before": _values_with_weights(item["before"]),
+                "after": _values_with_weights(item["after"]),
+                "run": entry.run,
+                "epoch": intent["epoch"],
+                "by": intent["actor"],
+                "result": result,
+            }

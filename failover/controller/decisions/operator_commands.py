@@ -102,6 +102,12 @@ class Prepared:
             raise Refused(self.refusals, command=self.command, also_overridden=self.also_overridden)
 
 
+def _without_space(context: Context, plan: Plan) -> tuple[Refusal, ...]:
+    return (
+        tuple(context.store_space.refusals()) if plan.run_kind is RunKind.DEPLOY and not plan.is_empty else ()
+    )
+
+
 class Commands:
     """The verbs about runs, and `others`. `alone`: no controller is running, so verdicts come from a single probe from here."""
 
@@ -248,7 +254,7 @@ class Commands:
             )
         if lacking := (await check_deploy_rights(context, request_of(plan))).refusal:
             raise Refused([lacking])
-        if refusals := check_run(fresh, situation, actor=caller.actor):
+        if refusals := (*check_run(fresh, situation, actor=caller.actor), *_without_space(context, fresh)):
             raise Refused(refusals)
         fresh = with_overridden(fresh, situation, actor=caller.actor)
         return await self._open(fresh, asked, request, caller, taken)
@@ -321,6 +327,7 @@ class Commands:
         guards = () if plan.hypothetical else check_run(plan, situation, actor=actor)
         plan = with_last_deploy(with_overridden(plan, situation, actor=actor), context, actor)
         refusals = [*plan.refusals, *guards, *held_by_a_drill(context, plan, actor)]
+        refusals += () if read_only else _without_space(context, plan)
         if left_out and len(left_out) == len(plan.applications):
             refusals += left_out
         return announced(plan, (*taken, *taken_over_by(plan, context, wanted))), tuple(refusals)

@@ -126,6 +126,8 @@ class PolicyCommands:
             raise UsageError(
                 "this controller follows a folder on its own machine: change the files there, or start it with `--policies store:`"
             )
+        if refusals := list(self._context.store_space.refusals()):
+            raise Refused(refusals)
         known = await self._revisions()
         if request.base != (known[-1].number if known else 0):
             last = (

@@ -27,6 +27,7 @@ def of_the_moment(
         yield Refusal(code="paused", sentence=f"automation is paused by {pause.by}")
     for run in context.open_runs():
         yield Refusal(code="busy", sentence=f"run {run.id} is {run.state}")
+    yield from context.store_space.refusals()
     yield from of_the_pages(conditions)
     for domain in dict.fromkeys(one.domain for one in context.history.displacements):
         yield Refusal(code="away", sentence=f"{domain} has not failed back")

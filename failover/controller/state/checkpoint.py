@@ -2,12 +2,10 @@
 
 import hashlib
 import json
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime
-from functools import cache
-from pathlib import Path
+from typing import Any
 
 from failover.controller.state.journal_state import JournalState
 from failover.controller.state.receipts import Receipts
@@ -26,8 +24,8 @@ from failover.model.replication import WriterRecord
 from failover.model.resting import RestingRecord
 
 CHECKPOINT_KEY = "checkpoint"
-FOLDING = ("model", "execution", "controller/state")
-"""The packages whose code decides what the state is."""
+FORMAT = "checkpoint 1"
+"""A release that folds the same entries otherwise needs another one. tests/promises/test_checkpoint.py notices that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,15 +53,6 @@ Ledger = tuple[ClusterName, tuple[OwnedObject, ...]]
 Frozen = tuple[Checkpoint, list[Run], list[Ledger]]
 
 
-@cache
-def code_digest() -> str:
-    """Another release may fold the same entries otherwise."""
-    root, found = Path(str(sys.modules["failover"].__file__)).parent, hashlib.sha256()
-    for file in sorted(file for name in FOLDING for file in (root / name).rglob("*.py")):
-        found.update(file.read_bytes())
-    return found.hexdigest()
-
-
 def frozen(state: JournalState) -> Frozen:
     """Quick. The state may then change while `text_of` works."""
     rest = Checkpoint(
@@ -87,10 +76,10 @@ def frozen(state: JournalState) -> Frozen:
 
 
 def text_of(parts: Frozen) -> str:
-    """A JSON list with one item a line. The first has the digest of the code, and that of all other lines."""
+    """A JSON list with one item a line. The first has the format, and the digest of all other lines."""
     rest, runs, ledgers = parts
     lines = [canonical_json(one) for one in (rest, *runs, *ledgers)]
-    return "[\n" + ",\n".join((json.dumps([code_digest(), _digest(iter(lines)), len(runs)]), *lines)) + "\n]"
+    return "[\n" + ",\n".join((json.dumps([FORMAT, _digest(iter(lines)), len(runs)]), *lines)) + "\n]"
 
 
 def _lines(text: str) -> Iterator[str]:
@@ -107,12 +96,19 @@ def _digest(lines: Iterator[str]) -> str:
     return found.hexdigest()
 
 
+def state_in_data(data: Any) -> JournalState | None:
+    """Like `state_in`, from the JSON data that a reader of the store gives."""
+    if not isinstance(data, list):
+        return None
+    return state_in("[\n" + ",\n".join(map(canonical_json, data)) + "\n]")
+
+
 def state_in(text: str) -> JournalState | None:
-    """None if another release wrote it, or it is damaged."""
+    """None if it has another format, or is damaged."""
     try:
         lines = _lines(text)
-        code, digest, count = json.loads(next(lines))
-        if (code, digest) != (code_digest(), _digest(lines)):
+        form, digest, count = json.loads(next(lines))
+        if (form, digest) != (FORMAT, _digest(lines)):
             return None
         items = map(json.loads, _lines(text))
         next(items)

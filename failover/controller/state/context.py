@@ -27,6 +27,7 @@ from failover.controller.state.operator_state import PEOPLE_KEY, People
 from failover.controller.state.releases import Releases
 from failover.controller.state.run_history import RunHistory
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
+from failover.controller.state.store_space import StoreSpace
 from failover.controller.state.versions import LiveDigests, OtherVersions, other_versions, unpromoted
 from failover.execution.guards.guard_context import NO_READING, GuardContext, ReadinessReading
 from failover.execution.guards.velocity import room
@@ -90,6 +91,7 @@ class Context:
     """Objects that an incident has created since that reading, and when (monotonic seconds)."""
     journal_trouble: str = ""
     disk_full: bool = False
+    store_space: StoreSpace = field(default_factory=StoreSpace)
     dashboard_url: str = ""
     wall_clock: JumpFreeWallClock = field(default_factory=JumpFreeWallClock)
     proven_head: int = 0
@@ -473,14 +475,6 @@ class Context:
         if self.journal_trouble:
             self.journal_trouble = ""
             self.emit_event("journal.well", "the store can be written again")
-
-    def watch_disk(self) -> None:
-        """Report once that the store's disk is full and the journal uses its reserve, and once that this is over."""
-        warning = self.ports.store.disk_warning
-        if bool(warning) != self.disk_full:
-            self.disk_full = bool(warning)
-            sentence = warning or "the store's disk has room again, and the journal's reserve stands"
-            self.emit_event("journal.reserve", sentence)
 
     def report_defect(self, error: BaseException) -> None:
         """Report an unexpected error."""

@@ -10,6 +10,7 @@ from failover.status.conditions import conditions_of
 from failover.status.database_rows import Database
 from failover.status.document import Application, Status
 from failover.status.drill_rows import Drills
+from failover.status.of_space import quotas_of, volumes_of
 from failover.status.service_texts import service_of
 from failover.status.table import BLIND_SPOT, NOTICES
 from failover.status.times import seconds_of
@@ -117,6 +118,8 @@ class ConditionWatch:
             ("acting:", str(int(acting))),
             ("leader_known:", str(int(self._knows_leader()))),
             *((f"verdict:{one['name']}", one["verdict"]) for one in status["clusters"]),
+            *((f"volume:{name}", f"{one.share:.3f}") for name, one in volumes_of(status).items()),
+            *((f"quota:{name}", f"{one.share:.3f}") for name, one in quotas_of(status).items()),
             *((f"ready:{one['name']}", str(one["ready"])) for one in applications),
             *((f"wanted:{one['name']}", str(one["wanted"])) for one in applications),
             *(figure for one in applications for figure in _of_service(one)),

@@ -27,7 +27,7 @@ from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.moving import PUT_DOCUMENT, become_copy
 from failover.store.opening import connect, install_id_of, translated
 from failover.store.reader import open_reader
-from failover.store.schema import COPY_FILE, FILE_NAME
+from failover.store.schema import AT_DETACH_KEY, COPY_FILE, FILE_NAME
 from failover.store.sqlite_reader import SQLiteReader
 
 LOOK_EVERY_S = 0.25
@@ -138,8 +138,11 @@ class Attachment:
             epoch = source.execute("SELECT epoch FROM leadership").fetchone()[0]
             mark = await self._claim(keys, found, install_id, epoch)
             await self._merge(keys, source)
-            folders = (keys.journal, keys.documents, keys.notes, keys.parts)
-            await keys.filling(mark, [delete(keys.head), *(delete(one, end_of(one)) for one in folders)])
+            folders = (keys.journal, keys.documents, keys.notes, keys.parts, keys.wanted, keys.segments)
+            await keys.filling(
+                mark,
+                [delete(keys.head), delete(keys.trimmed), *(delete(one, end_of(one)) for one in folders)],
+            )
             source.execute("BEGIN")
             head = await upload(keys, source, mark)
         await keys.filling(mark, [put(keys.attached, b"%d" % epoch)])
@@ -171,11 +174,13 @@ class Attachment:
                 ours = source.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
                 text = await keys.text_of(theirs, read.header.revision)
                 source.execute(
-                    PUT_DOCUMENT, (key, merge(ours[0] if ours else "", text, self._at_detach(key)))
+                    PUT_DOCUMENT, (key, merge(ours[0] if ours else "", text, self._at_detach(source, key)))
                 )
 
-    def _at_detach(self, key: str) -> str:
-        try:
+    def _at_detach(self, source: sqlite3.Connection, key: str) -> str:
+        if row := source.execute("SELECT value FROM meta WHERE key = ?", (AT_DETACH_KEY + key,)).fetchone():
+            return str(row[0])
+        try:  # an earlier release has left its copy beside the detached store
             with SQLiteReader(self._state, COPY_FILE) as reader:
                 return json.dumps(found) if (found := reader.document(key)) else ""
         except NoStore:

@@ -34,7 +34,7 @@ OPTIONS = (
 )
 HANGS_UP = "hangs up: it is down, or does not take this controller's TLS settings (--store-ca, --store-cert)"
 FINAL = {
-    "database space exceeded": "its quota is full; compact and defragment it, then `etcdctl alarm disarm`",
+    "database space exceeded": "its quota is full; raise it, and the controllers go on by themselves (runbooks/store-fills.md)",
     "permission denied": "its user lacks the right to read and write this prefix",
     "user name is empty": "it wants a client certificate with a user's name: give --store-cert and --store-key",
     "has been compacted": "it was compacted during a reading",
@@ -78,6 +78,9 @@ class Client:
     async def manage(self, method: str, request: Any) -> bytes:
         """A call about members."""
         return await self._call(f"Cluster/{method}", request.SerializeToString(), 0.0, PATIENCE_S)
+
+    async def alarm(self, request: Any) -> bytes:
+        return await self._call("Maintenance/Alarm", request.SerializeToString(), 0.0, PATIENCE_S)
 
     async def _call(self, method: str, request: bytes, patience_s: float, call_s: float) -> bytes:
         loop, failures = asyncio.get_running_loop(), dict[int, str]()
@@ -144,6 +147,7 @@ class Client:
             voters=sum(not one.learner for one in members),
             used_bytes=status.size,
             quota_bytes=status.quota,
+            in_use_bytes=status.in_use,
             trouble=one_line("; ".join(status.errors), 200) if status.leader else "has no leader",
         )
 

@@ -7,26 +7,27 @@ import tempfile
 from contextlib import aclosing, closing
 from pathlib import Path
 
-from failover.execution.runs.hash_chain import Line, genesis, verify
+from failover.execution.runs.hash_chain import genesis, verify
 from failover.model.errors import StoreDoubt, StoreUnavailable, UsageError
 from failover.model.ports import Clock
 from failover.store.address import EtcdAddress
 from failover.store.backends import backend_of
 from failover.store.etcd.client import Client
 from failover.store.etcd.follower import Follower
-from failover.store.etcd.keyspace import Keyspace, head_in, head_value
+from failover.store.etcd.keyspace import Keyspace, head_in, head_value, numbered
+from failover.store.etcd.lending import text_of_segment
 from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.local_copy import LocalCopy
 from failover.store.opening import (
     connect,
     install_id_of,
-    select_lines,
     sync_directory,
     transaction,
     translated,
 )
 from failover.store.reader import open_reader
 from failover.store.schema import APPLICATION_ID, COPY_STATE_KEY, FILE_NAME
+from failover.store.segments import segment_after, select_lines, unpacked
 
 LINES_A_TRANSACTION = 1000
 Head = tuple[int, str]
@@ -106,16 +107,23 @@ def leader_value(epoch: int) -> bytes:
 
 async def upload(keys: Keyspace, source: sqlite3.Connection, mark: bytes) -> Head:
     """Writes journal and documents into an empty prefix that has this mark. Returns the journal's end. Raises StoreError."""
-    lines: list[Line] = []
-    start = (genesis(install_id_of(source)), 1)
-    while page := list(select_lines(source, lines[-1].sequence if lines else 0, None, LINES_A_TRANSACTION)):
-        previous, first = (lines[-1].hash, lines[-1].sequence + 1) if lines else start
-        if fault := verify(page, first_previous=previous, first_sequence=first):
+    last, digest = 0, genesis(install_id_of(source))
+    while (segment := segment_after(source, last)) is not None:
+        if (segment.first, segment.previous_hash) != (last + 1, digest):
+            raise StoreDoubt(
+                f"the source's journal is damaged: entry {segment.first} does not follow entry {last}"
+            )
+        last, digest = segment.last, unpacked(segment)[-1].hash
+        _, operations = await keys.writing(numbered(keys.segments, last), text_of_segment(segment))
+        await keys.filling(mark, [*operations, put(keys.trimmed, b"%d" % last)])
+    while page := select_lines(source, last, None, LINES_A_TRANSACTION):
+        if fault := verify(page, first_previous=digest, first_sequence=last + 1):
             raise StoreDoubt(f"the source's journal is damaged: {fault.sentence}")
-        await keys.filling(mark, (await keys.appending(lines := page))[1])
+        await keys.filling(mark, (await keys.appending(page))[1])
+        last, digest = page[-1].sequence, page[-1].hash
     for key, text in source.execute("SELECT key, value FROM documents"):
         await keys.filling(mark, (await keys.writing(keys.documents + key.encode(), text))[1])
-    return (lines[-1].sequence, lines[-1].hash) if lines else (0, "")
+    return (last, digest) if last else (0, "")
 
 
 async def _claim(keys: Keyspace, install_id: str, head: Head) -> bytes:

@@ -14,6 +14,7 @@ from failover.model.errors import NoQuorum, StoreDoubt, StoreError
 from failover.model.ports import Clock
 from failover.model.time import Now
 from failover.store.etcd.keyspace import Keyspace, head_in
+from failover.store.etcd.lending import borrow
 from failover.store.etcd.messages import delete, end_of, get, holds, put, values_in
 from failover.store.local_copy import LocalCopy
 from failover.store.schema import ATTACHED_KEY, ATTACHING_KEY
@@ -82,11 +83,22 @@ class Follower:
         read = await keys.client.txn(
             [
                 get(key)
-                for key in (keys.install, keys.copying, keys.leader, keys.beat, keys.head, keys.attached)
+                for key in (
+                    keys.install,
+                    keys.copying,
+                    keys.leader,
+                    keys.beat,
+                    keys.head,
+                    keys.attached,
+                    keys.trimmed,
+                )
             ],
             patience_s=2.0,
         )
-        (install, copying, leader, beat, last, attached), revision = values_in(read), read.header.revision
+        (install, copying, leader, beat, last, attached, trimmed), revision = (
+            values_in(read),
+            read.header.revision,
+        )
         if copying and copying.decode() == await self._copy.noted(ATTACHING_KEY):
             await keys.client.txn([delete(keys.copying)], guards=[holds(keys.copying, copying)])
             return await self._sync()
@@ -107,6 +119,11 @@ class Follower:
             await self._copy.begin(install.decode(), int(attached or 0))
         elif install.decode() != install_id:
             raise StoreDoubt(RESTORED.format("is that of another installation" if install else "is gone"))
+        if head < int(trimmed or 0):
+            self.trouble = "this controller copies the older journal from the other controllers"
+            await borrow(keys, self._copy, int(trimmed))
+            self.revision = 0
+            return await self._sync()  # etcd may have compacted the revision meanwhile
         await self._copy_journal((head, digest), head_in(last), revision)
         if anew or revision != self.revision:
             await self._copy_documents(revision, since=0 if anew else self.revision + 1)

@@ -3,6 +3,7 @@
 `install`, `leader`, `beat`, `head`; `journal/N`: the entries of one transaction, up to number N; `doc/KEY`; `note/NAME`; and
 `part/…` for values that are too large for one request. `copying` stands while `failover store copy` or `store attach` fills it.
 `attached` has the epoch of the last attach: copies that began before it are of a store that was replaced.
+`trimmed` has the last entry that `journal/` may lack. `lending.py` brings earlier ones, by `wanted/N` and `segment/N`.
 """
 
 import asyncio
@@ -37,7 +38,8 @@ class Keyspace:
         self.install, self.leader, self.beat, self.head, self.copying = (
             self.root + name for name in (b"install", b"leader", b"beat", b"head", b"copying")
         )
-        self.attached = self.root + b"attached"
+        self.attached, self.trimmed = self.root + b"attached", self.root + b"trimmed"
+        self.wanted, self.segments = self.root + b"wanted/", self.root + b"segment/"
         self.journal, self.documents, self.notes, self.parts = (
             self.root + name for name in (b"journal/", b"doc/", b"note/", b"part/")
         )
@@ -46,8 +48,15 @@ class Keyspace:
         """At one revision; b"" for an absent key."""
         return values_in(await self.client.txn([get(key) for key in keys]))
 
+    def parts_name(self, key: bytes) -> bytes:
+        return self.parts + key.removeprefix(self.root).replace(b"/", b" ")
+
     def _parts(self, key: bytes) -> bytes:
-        return self.parts + key.removeprefix(self.root).replace(b"/", b" ") + b"/"
+        return self.parts_name(key) + b"/"
+
+    def deleting(self, key: bytes) -> list[Any]:
+        """The operations that delete a key with its parts."""
+        return [delete(key), delete(self._parts(key), end_of(self._parts(key)))]
 
     async def writing(self, key: bytes, text: str) -> tuple[bytes, list[Any]]:
         """(the value, the operations that store it and drop the parts of earlier ones). Its own parts are written at once."""
@@ -115,7 +124,7 @@ class Keyspace:
             yield lines
 
     def _batch(self, last: int) -> bytes:
-        return self.journal + b"%016d" % last
+        return numbered(self.journal, last)
 
     async def appending(self, lines: Sequence[Line]) -> tuple[bytes, list[Any]]:
         """(the new value of `head`, the operations that store these lines)."""
@@ -136,6 +145,11 @@ class Keyspace:
             raise StoreUnavailable(
                 f"`failover store {command}` has not finished with {self.client.address}: give it again"
             )
+
+
+def numbered(folder: bytes, sequence: int) -> bytes:
+    """Such keys sort by their number."""
+    return folder + b"%016d" % sequence
 
 
 def head_value(sequence: int, digest: str) -> bytes:

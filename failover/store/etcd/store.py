@@ -20,20 +20,24 @@ from failover.model.ids import Epoch
 from failover.model.journal import Entry, JournalEntry
 from failover.model.ports import Clock, Lease
 from failover.model.store_member import StoreMember
+from failover.model.store_space import Space
 from failover.store.address import EtcdAddress
 from failover.store.etcd.client import PATIENCE_S, Client
 from failover.store.etcd.follower import Follower, Seen
 from failover.store.etcd.keyspace import Keyspace, head_in, head_value
+from failover.store.etcd.lending import lend
 from failover.store.etcd.messages import end_of, get, has_version, holds, put, values_in
+from failover.store.etcd.upkeep import clear_full_alarm, trim
 from failover.store.journal_lines import chained, entry_of
 from failover.store.local_copy import LocalCopy
 from failover.store.moving import set_aside
-from failover.store.opening import select_lines
 from failover.store.processes import identity, provably_gone
+from failover.store.segments import select_lines
 from failover.store.sqlite import ALL, SQLiteLease
-from failover.supervision import start_task
+from failover.supervision import cancel_and_wait, start_task
 
 FOLLOW_EVERY_S, COMPACT_EVERY_S = 0.25, 60.0
+LEND_EVERY_S, LENDING_EVERY_S, ALARM_EVERY_S = 1.0, 0.05, 10.0
 Written = tuple[JournalEntry, ...]
 
 
@@ -56,8 +60,6 @@ class Term:
 
 class EtcdStore:
     """A `Store` and a `Replica`. It opens without etcd."""
-
-    disk_warning = ""
 
     def __init__(self, client: Client, copy: LocalCopy, clock: Clock) -> None:
         self._clock, self._client, self._copy = clock, client, copy
@@ -99,6 +101,42 @@ class EtcdStore:
     async def head(self) -> tuple[int, str]:
         install_id, sequence, digest = await self._copy.standing()
         return sequence, digest or genesis(install_id)
+
+    # -- space ---------------------------------------------------------------------------------------------------------
+
+    @property
+    def disk_warning(self) -> str:
+        return self._copy.reserve.warning
+
+    async def volume(self) -> Space:
+        return await self._copy.volume()
+
+    async def seal(self) -> bool:
+        return await self._copy.seal()
+
+    async def sealed_until(self) -> int:
+        return await self._copy.sealed_until()
+
+    async def trim(self, until: int) -> bool:
+        return await trim(self._keys, self._acting(None).leader, until)
+
+    async def _lend(self) -> None:
+        """Looks more often while a controller borrows."""
+        asked_at = float("-inf")
+        while True:
+            with suppress(StoreError):
+                if not self.trouble and await lend(self._keys, self._copy):
+                    asked_at = self._clock.now().mono
+            await asyncio.sleep(
+                LENDING_EVERY_S if self._clock.now().mono - asked_at < 2 * LEND_EVERY_S else LEND_EVERY_S
+            )
+
+    async def _clear_alarms(self) -> None:
+        """Every controller does it, because none can lead under the alarm."""
+        while True:
+            with suppress(StoreError):
+                await clear_full_alarm(self._client)
+            await asyncio.sleep(ALARM_EVERY_S)
 
     # -- writing -------------------------------------------------------------------------------------------------------
 
@@ -328,6 +366,7 @@ class EtcdStore:
     async def follow(self) -> None:
         """A leader writes its copy itself, and compacts etcd up to the revision of a minute ago."""
         marked, marked_at, self._follows = 0, float("-inf"), True
+        beside = [start_task(one, restart=True) for one in (self._lend, self._clear_alarms)]
         try:
             while not self._follower.replaced:
                 term, now = self._term, self._clock.now().mono
@@ -341,6 +380,7 @@ class EtcdStore:
                 await asyncio.sleep(FOLLOW_EVERY_S)
         finally:
             self._follows = False
+            await cancel_and_wait(*beside)
 
     def leave(self, why: str) -> None:
         self._follower.left = why

@@ -1,0 +1,84 @@
+"""Reads the parts of the journal that a command needs, page by page. Memory does not follow the journal's length."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from failover.cli.exit_codes import Stop
+from failover.store.errors import NoStore
+from failover.store.status_reading import entries_in, page_in
+
+if TYPE_CHECKING:
+    from failover.controller.state.journal_state import JournalState
+    from failover.model.journal import JournalEntry
+    from failover.model.ports import StoreReader
+
+PAGE = 500
+
+
+def newest_first(reader: "StoreReader") -> "Iterator[JournalEntry]":
+    """All entries. Raises NoStore."""
+    for end in range(reader.head()[0], 0, -PAGE):
+        after = max(0, end - PAGE)
+        yield from (
+            one for one in reversed(page_in(reader, after=after, limit=end - after)) if one.sequence <= end
+        )
+
+
+def pages_after(reader: "StoreReader", after: int) -> "Iterator[list[JournalEntry]]":
+    while page := page_in(reader, after=after, limit=PAGE):
+        yield page
+        after = page[-1].sequence
+
+
+def of_latest_runs(reader: "StoreReader", count: int) -> "list[JournalEntry]":
+    """The entries from which `fold` makes the latest runs, in order."""
+    from failover.model.journal import ClockJumped, RunOpened
+
+    found = []
+    for one in newest_first(reader):
+        if one.run or isinstance(one.entry, ClockJumped):
+            found.append(one)
+        if isinstance(one.entry, RunOpened) and (count := count - 1) == 0:
+            break
+    return found[::-1]
+
+
+def of_run(reader: "StoreReader", name: str) -> "list[JournalEntry]":
+    """The entries of one run, and the jumps of the clock between them; none if there is no such run."""
+    from failover.model.journal import ClockJumped
+
+    found = entries_in(reader, run=name)
+    if not found:
+        return found
+    last = found[-1].sequence
+    for page in pages_after(reader, found[0].sequence):
+        found += (one for one in page if isinstance(one.entry, ClockJumped) and one.sequence < last)
+        if page[-1].sequence >= last:
+            break
+    return sorted(found, key=lambda one: one.sequence)
+
+
+def journal_state(reader: "StoreReader") -> "JournalState":
+    """From the checkpoint and the entries after it. Of older runs it keeps only those that changed DNS records."""
+    from failover.controller.state.journal_state import RUNS_KEPT, JournalState
+    from failover.model.steps import ChangeRecordsStep
+
+    state = _checkpoint(reader) or JournalState()
+    for page in pages_after(reader, state.head):
+        state.apply(page)
+        for run in [one for one in state.runs.values() if one.state.final][:-RUNS_KEPT]:
+            if not any(isinstance(step, ChangeRecordsStep) for step in run.plan.steps):
+                del state.runs[run.id]
+    return state
+
+
+def _checkpoint(reader: "StoreReader") -> "JournalState | None":
+    """None if there is none that fits the journal, or if the controller is too old to hand it out."""
+    from failover.controller.state.checkpoint import CHECKPOINT_KEY, state_in_data
+
+    with suppress(Stop, NoStore):
+        state = state_in_data(reader.document(CHECKPOINT_KEY))
+        if state and [one["hash"] for one in reader.entries(after=state.head - 1, limit=1)] == [state.hash]:
+            return state
+    return None

@@ -1,0 +1,60 @@
+"""Measures the store's volume, seals old journal entries, and trims from etcd what two controllers have sealed."""
+
+from contextlib import suppress
+
+from failover.controller.peers import Peers
+from failover.controller.state.context import Context
+from failover.model.errors import StoreDoubt, StoreError
+from failover.model.store_space import StoreOnDisk, Trimmable
+
+EVERY_S, BEHIND_EVERY_S, AFTER_DAMAGE_S = 2.0, 0.1, 300.0
+
+
+class StoreUpkeep:
+    """Every controller measures and seals its own file. Only the leader trims."""
+
+    def __init__(self, context: Context, peers: Peers, store: StoreOnDisk) -> None:
+        self._context, self._peers, self._store = context, peers, store
+        self._trimmed = 0
+        self._seals_from = float("-inf")
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        while True:
+            behind = False
+            await self.measure()
+            with suppress(StoreError):  # the next write to the journal reports a store that fails
+                behind = await self._seal() | await self._trim()
+            await self._context.ports.clock.sleep(BEHIND_EVERY_S if behind else EVERY_S)
+
+    async def measure(self) -> None:
+        space = self._context.store_space
+        with suppress(StoreError):
+            space.own, space.sealed_until = await self._store.volume(), await self._store.sealed_until()
+
+    async def _seal(self) -> bool:
+        """Sealing waits while a loss is answered, because it needs the processor."""
+        context = self._context
+        urgent = context.deciding or any(
+            run.plan.answers_loss and run.state == "running" for run in context.open_runs()
+        )
+        try:
+            return not urgent and context.now().mono >= self._seals_from and await self._store.seal()
+        except StoreDoubt as error:
+            self._seals_from = context.now().mono + AFTER_DAMAGE_S
+            sentence = f"old journal entries are not compressed: {error}; `failover audit verify` tells more"
+            context.notice("journal.trouble", sentence, about="seal")
+            return False
+
+    async def _trim(self) -> bool:
+        context, store = self._context, self._store
+        until = self._peers.sealed_by_two()
+        if (
+            until <= self._trimmed
+            or not isinstance(store, Trimmable)
+            or not context.leadership.acting(context.now())
+        ):
+            return False
+        more = await store.trim(until)
+        self._trimmed = self._trimmed if more else until
+        return more

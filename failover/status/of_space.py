@@ -1,0 +1,57 @@
+"""Conditions of a store that runs out of space: the controllers' volumes, and etcd's quota."""
+
+from collections.abc import Iterator, Mapping
+
+from failover.model.store_space import Fullness, Space, quota_space
+from failover.model.text import capitalised, some
+from failover.status.condition import Condition, Severity
+from failover.status.document import Member, Status
+
+FOR_VOLUME = "Enlarge it; in a cluster it is the claim data-failover-controller-0 in the namespace failover."
+FOR_QUOTA = "Raise `etcd.quotaBytes` in the values of `failover install`, or etcd's --quota-backend-bytes."
+
+
+def volumes_of(status: Status) -> dict[str, Space]:
+    rows = status.get("volumes", ())
+    return {
+        one["controller"]: Space(used_bytes=one["used_bytes"], size_bytes=one["size_bytes"]) for one in rows
+    }
+
+
+def quota_of(member: Member) -> Space:
+    return quota_space(member["used_bytes"], member.get("in_use_bytes", 0), member["quota_bytes"])
+
+
+def quotas_of(status: Status) -> dict[str, Space]:
+    """Without members that do not tell their quota."""
+    return {
+        one["name"] or one["address"]: quota_of(one)
+        for one in status.get("members", ())
+        if one["quota_bytes"]
+    }
+
+
+def of_space(status: Status) -> Iterator[Condition]:
+    """One condition for all volumes and one for all members, because they fill together."""
+    if not status["leader"].get("disk"):  # `disk-full` says it then
+        yield from _filling("volume-fills", "the volume of controller", volumes_of(status), FOR_VOLUME)
+    yield from _filling("quota-fills", "the quota of etcd's member", quotas_of(status), FOR_QUOTA)
+
+
+def _filling(code: str, what: str, spaces: Mapping[str, Space], remedy: str) -> Iterator[Condition]:
+    found = sorted(
+        (name for name, one in spaces.items() if one.fullness), key=lambda name: -spaces[name].fullness
+    )
+    if not found:
+        return
+    worst = spaces[found[0]]
+    summary = f"{what} {found[0]} is {worst.share:.0%} full"
+    others = f", and it is nearly full at {some(found[1:])} too" if found[1:] else ""
+    when = "now" if worst.fullness is Fullness.RESERVE else f"from {Fullness.RESERVE.value}% on"
+    yield Condition.of(
+        code,
+        severity=Severity.PAGE if worst.fullness >= Fullness.PAGE else Severity.WARN,
+        sentence=f"{capitalised(summary)}{others}. Deploys, pushes and drills are refused {when}. {remedy}",
+        commands=("failover runbook store-fills",),
+        summary=summary,
+    )

@@ -1,0 +1,93 @@
+"""Brings entries that etcd no longer holds from one controller's copy to another's. Controllers reach each other only through etcd.
+
+The borrower writes the key `wanted/N`, where N is its last entry. Any other controller replaces that key by `segment/M`, which holds
+the next entries up to M. The borrower verifies them against its hash chain, and deletes the key.
+"""
+
+import asyncio
+import base64
+import json
+import sqlite3
+from functools import partial
+
+from failover.model.errors import StoreDoubt, StoreUnavailable
+from failover.store.etcd.keyspace import READING_S, Keyspace, numbered
+from failover.store.etcd.messages import delete, end_of, get, holds, put
+from failover.store.local_copy import LocalCopy
+from failover.store.segments import Segment, packed, segment_after, stretch_after, unpacked
+
+LOOK_EVERY_S, ASK_EVERY_S, PATIENCE_S = 0.05, 1.0, 15.0
+ASKED = b"?"
+
+
+def text_of_segment(segment: Segment) -> str:
+    data = base64.b64encode(segment.data).decode()
+    return json.dumps([segment.first, segment.last, segment.previous_hash, segment.hash, data])
+
+
+def _segment_in(text: str) -> Segment:
+    try:
+        first, last, previous_hash, digest, data = json.loads(text)
+        return Segment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
+    except (ValueError, TypeError):
+        raise StoreDoubt(
+            "a segment of the journal in etcd was not written by this release of failover"
+        ) from None
+
+
+async def borrow(keys: Keyspace, copy: LocalCopy, until: int) -> None:
+    """Afterwards the copy has all entries up to this one. Raises StoreError."""
+    while (head := (await copy.standing())[1]) < until:
+        segment, asked = await _await_segment(keys, head, until)
+        await copy.add_lines(await asyncio.to_thread(unpacked, segment))
+        if asked:  # one that `store copy` has uploaded stays for the other controllers
+            await keys.client.txn(
+                [delete(numbered(keys.wanted, head)), *keys.deleting(numbered(keys.segments, segment.last))]
+            )
+        while await copy.seal():
+            pass
+
+
+async def _await_segment(keys: Keyspace, head: int, until: int) -> tuple[Segment, bool]:
+    """The segment with the entry after `head`, and whether it had to be asked for."""
+    loop, wanted = asyncio.get_running_loop(), numbered(keys.wanted, head)
+    began, asked_at = loop.time(), None
+    while loop.time() - began < PATIENCE_S:
+        reading = get(numbered(keys.segments, head + 1), end_of(keys.segments), limit=1)
+        outcome = await keys.client.txn([reading], call_s=READING_S)
+        for found in outcome.responses[0].ranged.kvs:
+            if (segment := _segment_in(await keys.text_of(found, outcome.header.revision))).first <= head + 1:
+                return segment, asked_at is not None
+        if asked_at is None or loop.time() - asked_at >= ASK_EVERY_S:
+            asked_at = loop.time()
+            await keys.client.txn([put(wanted, ASKED)])
+        await asyncio.sleep(LOOK_EVERY_S)
+    await keys.client.txn([delete(wanted)])
+    raise StoreUnavailable(
+        f"journal entries {head + 1} to {until} are only in the controllers' state directories, and no other controller runs that "
+        "has them: start one, or copy its state directory or a backup with `failover store copy`"
+    )
+
+
+async def lend(keys: Keyspace, copy: LocalCopy) -> bool:
+    """Answers every request that this copy can. Returns whether there was one. Raises StoreError."""
+    outcome = await keys.client.txn([get(keys.wanted, end_of(keys.wanted))], patience_s=0.0)
+    requests = [
+        one.key for one in outcome.responses[0].ranged.kvs if one.key.removeprefix(keys.wanted).isdigit()
+    ]
+    for key in requests:
+        if (
+            segment := await copy.run(partial(_next_segment, after=int(key.removeprefix(keys.wanted))))
+        ) is not None:
+            _, operations = await keys.writing(
+                numbered(keys.segments, segment.last), text_of_segment(segment)
+            )
+            await keys.client.txn([*operations, delete(key)], guards=[holds(key, ASKED)])
+    return bool(requests)
+
+
+def _next_segment(connection: sqlite3.Connection, after: int) -> Segment | None:
+    if (segment := segment_after(connection, after)) is not None:
+        unpacked(segment)  # a damaged copy leaves the answer to another controller
+        return segment
+    return packed(lines) if (lines := stretch_after(connection, after)) else None

@@ -1,0 +1,38 @@
+"""Keeps etcd small, and able to write: trims the journal, and clears the alarm that a full quota has left."""
+
+from failover.store.etcd.client import Client
+from failover.store.etcd.keyspace import Keyspace, numbered
+from failover.store.etcd.messages import delete, holds, pb, put
+
+ENTRIES_A_TRIM = 20_000
+"""Deleting many more keys in one transaction would hold up the leader's beat."""
+DEACTIVATE, NOSPACE = 2, 1
+BELOW_QUOTA = 0.98
+
+
+async def trim(keys: Keyspace, leader: bytes, until: int) -> bool:
+    """Returns whether entries up to `until` remain. Does nothing unless `leader` still leads. Raises StoreError."""
+    (before,) = await keys.read(keys.trimmed)
+    point = max(int(before or 0), min(until, int(before or 0) + ENTRIES_A_TRIM))
+    operations = [put(keys.trimmed, b"%d" % point)]
+    for folder, last in ((keys.journal, point), (keys.segments, min(point, until))):
+        end = numbered(folder, last + 1)
+        operations += [delete(folder, end), delete(keys.parts_name(folder), keys.parts_name(end))]
+    outcome = await keys.client.txn(
+        operations, guards=[holds(keys.leader, leader), holds(keys.trimmed, before)]
+    )
+    return not outcome.succeeded or point < until
+
+
+async def clear_full_alarm(client: Client) -> bool:
+    """Clears the alarm NOSPACE, and no other, once each member that answers is below its quota. Raises StoreError.
+
+    A member that does not tell its quota gets a try: etcd raises the alarm again with the next write that does not fit.
+    """
+    alarms = pb.Alarms.FromString(await client.alarm(pb.AlarmChange())).alarms
+    full = [one for one in alarms if one.alarm == NOSPACE]
+    if not full or any(0 < BELOW_QUOTA * one.quota_bytes <= one.used_bytes for one in await client.members()):
+        return False
+    for one in full:
+        await client.alarm(pb.AlarmChange(action=DEACTIVATE, member_id=one.member_id, alarm=NOSPACE))
+    return True

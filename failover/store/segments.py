@@ -1,0 +1,186 @@
+"""Keeps the older entries of the journal in compressed segments, in the same database file as the recent ones.
+
+A segment stores no hash for each entry, because hashes do not compress. Reading it computes them again, and the last one must equal
+the segment's own. So every reading verifies the segment.
+"""
+
+import asyncio
+import json
+import lzma
+import sqlite3
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import astuple, dataclass, replace
+from functools import lru_cache, partial
+from itertools import islice
+from typing import Any
+
+from failover.execution.runs.hash_chain import Line, hash_of, verify
+from failover.model.errors import StoreDoubt
+from failover.store.schema import SCHEMA_VERSION, migrate, version_of
+
+RECENT_ENTRIES = 5000
+"""So many entries stay unsealed."""
+SEGMENT_ENTRIES, SEGMENT_BYTES = 2000, 4 << 20
+PRESET = 2
+"""Of LZMA: a dictionary of 2 MiB, which spans about a dozen deploys."""
+ROWS_AT_ONCE = 100
+Work = Callable[[Callable[[sqlite3.Connection], Any]], Awaitable[Any]]
+"""Runs a function in the thread that owns a connection."""
+
+
+@dataclass(frozen=True, slots=True)
+class Segment:
+    """The entries `first` to `last`. `previous_hash` precedes the first, and `hash` is that of the last."""
+
+    first: int
+    last: int
+    previous_hash: str
+    hash: str
+    data: bytes
+
+
+def packed(lines: Sequence[Line]) -> Segment:
+    """Raises StoreDoubt if the lines break the hash chain, or do not come back from the segment."""
+    first, last = lines[0], lines[-1]
+    if fault := verify(lines, first_previous=first.previous_hash, first_sequence=first.sequence):
+        raise StoreDoubt(f"the journal's hash chain is broken: {fault.sentence}")
+    text = json.dumps([(one.epoch, one.at, one.run, one.text) for one in lines], separators=(",", ":"))
+    data = lzma.compress(text.encode(), preset=PRESET)
+    segment = Segment(first.sequence, last.sequence, first.previous_hash, last.hash, data)
+    unpacked(segment)
+    return segment
+
+
+@lru_cache(maxsize=1)  # readers ask for smaller pages than a segment
+def unpacked(segment: Segment) -> tuple[Line, ...]:
+    """Raises StoreDoubt."""
+    lines, previous = list[Line](), segment.previous_hash
+    try:
+        for number, (epoch, at, run, text) in enumerate(
+            json.loads(lzma.decompress(segment.data)), segment.first
+        ):
+            line = Line(
+                sequence=number, epoch=epoch, at=at, run=run, text=text, previous_hash=previous, hash=""
+            )
+            previous = hash_of(line)
+            lines.append(replace(line, hash=previous))
+    except (lzma.LZMAError, ValueError, TypeError, AttributeError):
+        lines = []
+    if not lines or (lines[-1].sequence, previous) != (segment.last, segment.hash):
+        raise StoreDoubt(
+            f"the segment of journal entries {segment.first} to {segment.last} was changed or damaged"
+        )
+    return tuple(lines)
+
+
+# -- reading -----------------------------------------------------------------------------------------------------------
+
+
+def line_of_row(row: tuple[int, int, str, str, str, str, str]) -> Line:
+    """A row of the table `journal` as the hash chain uses it."""
+    sequence, epoch, at, run, text, previous_hash, digest = row
+    return Line(
+        sequence=sequence, epoch=epoch, at=at, run=run, text=text, previous_hash=previous_hash, hash=digest
+    )
+
+
+def select_lines(connection: sqlite3.Connection, after: int, run: str | None, limit: int) -> list[Line]:
+    """The entries of one run or of all, sealed or not. Raises StoreDoubt."""
+    with _one_moment(connection):
+        found = list(islice(_sealed_lines(connection, after, run), limit))
+        where, names = ("", ()) if run is None else ("AND run = ? AND run <> ''", (run,))
+        sql = f"SELECT * FROM journal WHERE sequence > ? {where} ORDER BY sequence LIMIT ?"  # noqa: S608
+        return [*found, *map(line_of_row, connection.execute(sql, (after, *names, limit - len(found))))]
+
+
+@contextmanager
+def _one_moment(connection: sqlite3.Connection) -> Iterator[None]:
+    """Otherwise entries could move into a segment between two queries."""
+    begins = not connection.in_transaction
+    if begins:
+        connection.execute("BEGIN")
+    try:
+        yield
+    finally:
+        if begins and connection.in_transaction:
+            connection.execute("ROLLBACK")
+
+
+def _sealed_lines(connection: sqlite3.Connection, after: int, run: str | None) -> Iterator[Line]:
+    while (segment := segment_after(connection, after, run)) is not None:
+        yield from (one for one in unpacked(segment) if one.sequence > after and run in (None, one.run))
+        after = segment.last
+
+
+def segment_after(connection: sqlite3.Connection, after: int, run: str | None = None) -> Segment | None:
+    """The first segment with a later entry. `run`: the first that also has entries of this run."""
+    if version_of(connection) < SCHEMA_VERSION:
+        return None
+    columns = "SELECT first, last, previous_hash, hash, data FROM segments"
+    row = (
+        connection.execute(f"{columns} WHERE last > ? ORDER BY last LIMIT 1", (after,))
+        if run is None
+        else connection.execute(
+            f"{columns} WHERE last = (SELECT min(last) FROM segment_runs WHERE run = ? AND last > ?)",  # noqa: S608
+            (run, after),
+        )
+    ).fetchone()
+    return Segment(*row) if row else None
+
+
+def sealed_end(connection: sqlite3.Connection) -> tuple[int, str]:
+    """(sequence, hash) of the last sealed entry; (0, "") if there is none."""
+    if version_of(connection) < SCHEMA_VERSION:
+        return 0, ""
+    row = connection.execute("SELECT last, hash FROM segments ORDER BY last DESC LIMIT 1").fetchone()
+    return (row[0], row[1]) if row else (0, "")
+
+
+def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
+    """As many entries as one segment holds."""
+    lines, size = list[Line](), 0
+    while page := select_lines(connection, lines[-1].sequence if lines else after, None, ROWS_AT_ONCE):
+        for line in page:
+            lines.append(line)
+            size += len(line.text)
+            if len(lines) == SEGMENT_ENTRIES or size >= SEGMENT_BYTES:
+                return lines
+    return lines
+
+
+# -- sealing -----------------------------------------------------------------------------------------------------------
+
+
+async def seal_oldest(read: Work, write: Work) -> bool:
+    """Seals one segment, if enough entries are old. Compressing it holds up no write. Raises StoreError."""
+    if not (lines := await read(_oldest_if_due)):
+        return False
+    segment = await asyncio.to_thread(packed, lines)
+    await write(partial(_keep, segment=segment, runs={one.run for one in lines} - {""}))
+    return True
+
+
+def _oldest_if_due(connection: sqlite3.Connection) -> list[Line]:
+    with _one_moment(connection):
+        sealed = sealed_end(connection)[0]
+        head = connection.execute("SELECT max(sequence) FROM journal").fetchone()[0] or 0
+        return stretch_after(connection, sealed) if head - sealed >= RECENT_ENTRIES + SEGMENT_ENTRIES else []
+
+
+def _keep(connection: sqlite3.Connection, segment: Segment, runs: set[str]) -> None:
+    """Inside one transaction, so a crash leaves the entries in exactly one place. The first segment also migrates the file."""
+    migrate(connection, SCHEMA_VERSION)
+    last, digest = sealed_end(connection)
+    if last >= segment.first:  # another process has sealed them meanwhile
+        return
+    if last + 1 != segment.first or (last and digest != segment.previous_hash):
+        raise StoreDoubt(
+            f"the journal's hash chain is broken: entry {segment.first} does not follow entry {last}"
+        )
+    connection.execute("DELETE FROM journal WHERE sequence <= ?", (segment.last,))
+    connection.execute(
+        "INSERT INTO segments (first, last, previous_hash, hash, data) VALUES (?, ?, ?, ?, ?)",
+        astuple(segment),
+    )
+    connection.executemany("INSERT INTO segment_runs VALUES (?, ?)", [(run, segment.last) for run in runs])

@@ -1,0 +1,76 @@
+"""Stores of earlier releases keep their whole journal when it is sealed, and a checkpoint outlasts an upgrade."""
+
+import json
+import lzma
+import shutil
+from pathlib import Path
+
+import pytest
+
+from failover.cli.views.journal_reading import journal_state, of_latest_runs
+from failover.controller.clock import SystemClock
+from failover.controller.state.checkpoint import CHECKPOINT_KEY, state_in
+from failover.controller.state.journal_state import JournalState
+from failover.execution.runs.fold import fold
+from failover.store.reader import open_reader
+from failover.store.sqlite import SQLiteStore
+from failover.store.status_reading import entries_in
+from tests.store.test_segments import seal_all, sql, verified, with_small_segments
+
+HERE = Path(__file__).parent
+DRILLS_RELEASE = HERE / "drills-release"
+STORES = ("first/state/failover.db", "first/troubled.db", "drills-release/failover.db.xz")
+CHECKPOINT = lzma.decompress((DRILLS_RELEASE / "checkpoint-1.json.xz").read_bytes()).decode()
+
+
+def copy_of(name: str, state: Path) -> Path:
+    state.mkdir(exist_ok=True)
+    with (
+        (lzma.open if name.endswith(".xz") else open)(HERE / name, "rb") as file,
+        (state / "failover.db").open("wb") as out,
+    ):
+        shutil.copyfileobj(file, out)
+    return state
+
+
+@pytest.mark.parametrize("name", STORES)
+async def test_the_journal_is_the_same_after_sealing(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with_small_segments(monkeypatch)
+    before = verified(copy_of(name, tmp_path))
+    assert await seal_all(tmp_path) > len(before) - 15
+    assert verified(tmp_path) == before
+    with open_reader(tmp_path) as reader:
+        assert list(fold(of_latest_runs(reader, 3)).values()) == list(fold(entries_in(reader)).values())[-3:]
+
+
+def test_the_store_of_the_release_with_drills_has_its_runs(tmp_path: Path) -> None:
+    with open_reader(copy_of(STORES[-1], tmp_path)) as reader:
+        runs = {name: run.state.value for name, run in fold(entries_in(reader)).items()}
+        assert {"head": list(reader.head()), "runs": runs} == json.loads(
+            (DRILLS_RELEASE / "runs.json").read_text()
+        )
+
+
+def test_a_stored_checkpoint_still_equals_the_fold_of_its_entries(tmp_path: Path) -> None:
+    """If a change of the fold fails this, give `checkpoint.FORMAT` a new value, and record a checkpoint of it."""
+    stored, folded = state_in(CHECKPOINT), JournalState()
+    assert stored is not None
+    with open_reader(copy_of(STORES[-1], tmp_path)) as reader:
+        folded.apply(entries_in(reader)[: stored.head])
+    assert stored == folded
+
+
+async def test_commands_begin_at_the_checkpoint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with_small_segments(monkeypatch)
+    with open_reader(copy_of(STORES[-1], tmp_path)) as reader:
+        whole = journal_state(reader)
+    store = await SQLiteStore.open(tmp_path, SystemClock())
+    await store.cas(CHECKPOINT_KEY, 0, CHECKPOINT)
+    await store.close()
+    await seal_all(tmp_path)
+    sql(tmp_path, "UPDATE segments SET data = X'00' WHERE last < 300")
+    with open_reader(tmp_path) as reader:
+        assert journal_state(reader) == whole
+    assert len(whole.ledger.owned) == 3
