@@ -16,17 +16,23 @@ from failover.model.time import doubling_s
 from failover.model.verdict import VerdictKind
 
 FORGIVEN_AFTER_S = 86_400.0
+UNSEEN, UNSEEN_MAX_S = (VerdictKind.UNKNOWN, VerdictKind.CONTROL_PLANE_UNKNOWN), 180.0
 AGAIN_AFTER_S = 30.0
 """A hold-down of a cluster that still fails starts again this often, so that its end does not change with each judgement."""
 
 
-def note_verdict(history: History | None, kind: VerdictKind, timing: Timing, now_mono: float) -> History:
-    """Adds the current verdict to the history. Begins a hold-down after too many changes within the policy's window."""
+def note_verdict(
+    history: History | None, kind: VerdictKind, timing: Timing, now_mono: float, *, failing: bool = False
+) -> History:
+    """Adds the current verdict to the history. Begins a hold-down after too many changes within the policy's window.
+
+    `failing`: some vantage's latest probe of it has failed.
+    """
     serving = _serving(kind)
     if history is None:
         return History(kind=kind, since_mono=now_mono, serving=serving)
-    if kind is not history.kind:
-        history = replace(history, kind=kind, since_mono=now_mono)
+    if kind is not history.kind or history.healthy is not None:
+        history = _with_kind(history, kind, now_mono, failing=failing)
     if serving is None or serving is history.serving:
         return history
     if history.serving is None:
@@ -35,6 +41,19 @@ def note_verdict(history: History | None, kind: VerdictKind, timing: Timing, now
     turns = (*(turn for turn in history.turns if turn >= oldest), now_mono)
     history = replace(history, serving=serving, turns=turns)
     return _hold(history, timing, now_mono) if len(turns) >= timing.hold_down_changes else history
+
+
+def _with_kind(history: History, kind: VerdictKind, now_mono: float, *, failing: bool) -> History:
+    """A short time without a verdict, as during a restart of the controllers, does not begin the wait for `stable` anew."""
+    since_mono = history.since_mono if kind is history.kind else now_mono
+    healthy = history.healthy or (
+        (history.since_mono, now_mono) if history.kind is VerdictKind.HEALTHY else None
+    )
+    if healthy is None or failing or now_mono - healthy[1] > UNSEEN_MAX_S:
+        return replace(history, kind=kind, since_mono=since_mono, healthy=None)
+    if kind is VerdictKind.HEALTHY:
+        return replace(history, kind=kind, since_mono=healthy[0], healthy=None)
+    return replace(history, kind=kind, since_mono=since_mono, healthy=healthy if kind in UNSEEN else None)
 
 
 def hold_down(history: History, timing: Timing, now_mono: float) -> History:

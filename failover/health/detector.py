@@ -210,7 +210,8 @@ def _judge_cluster(
         data = round_.tally(data_key, Signal.DATA_PLANE, seats, last.data if last else None)
         data_clock = round_.clock(data_key, data, confirm_clocks)
         kind = _kind(round_, subject, before, data, control)
-        history = note_verdict(before, kind, timing, now_mono)
+        failing = kind is not VerdictKind.HEALTHY and (_has_failed(data) or control.first_failure is not None)
+        history = note_verdict(before, kind, timing, now_mono, failing=failing)
         if subject.application is None and subject.cluster in round_.intermittent:
             history = hold_down(history, timing, now_mono)
         histories[subject] = history
@@ -221,6 +222,10 @@ def _judge_cluster(
             control=control,
             valid_until=_valid_until(round_, verdict, history, data, control),
         )
+
+
+def _has_failed(data: Tally) -> bool:
+    return any(one.series is not None and one.series.first_failure is not None for one in data.sights)
 
 
 def _kind(

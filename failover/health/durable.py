@@ -30,6 +30,7 @@ class DurableHistory:
     hold_left_s: float
     escalations: int
     last_hold: datetime | None
+    healthy: tuple[datetime, ...] = later(())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,6 +80,7 @@ def durable(state: HealthState, now: Now, *, boot_id: str = "") -> DurableHealth
                 hold_left_s=_left(history, now),
                 escalations=history.escalations,
                 last_hold=None if history.last_hold is None else now.wall_of(history.last_hold),
+                healthy=tuple(map(now.wall_of, history.healthy or ())),
             )
             for subject, history in sorted(state.histories.items(), key=lambda pair: pair[0].key)
         ),
@@ -112,7 +114,9 @@ def _history(item: DurableHistory, saved_at: datetime, away_s: float, now: Now) 
         return now.mono - away_s - (saved_at - wall).total_seconds()
 
     left_s = max(0.0, item.hold_left_s - away_s)
+    healthy = item.healthy or ((item.since, saved_at) if item.verdict is VerdictKind.HEALTHY else ())
     return History(
+        healthy=(mono(healthy[0]), mono(healthy[-1])) if healthy else None,
         kind=item.verdict,
         since_mono=mono(item.since),
         serving=item.serving,

@@ -46,6 +46,8 @@ class History:
     hold_until: float | None = None
     escalations: int = 0
     last_hold: float | None = None
+    healthy: tuple[float, float] | None = None
+    """From when until when it was HEALTHY, before a time without a verdict in which no probe has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
