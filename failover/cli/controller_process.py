@@ -29,7 +29,7 @@ from failover.store.moving import detach, detached_from, finish_detach, follow_s
 from failover.telemetry import Fan, LogSink, MetricsSink
 from failover.web.credentials import read_token
 from failover.web.seeding import Seeding
-from failover.web.served_certificate import ServedCertificate, warning_of
+from failover.web.served_certificate import ServedCertificate, pages_for, warning_of
 from failover.web.server import Listeners
 from failover.web.store_reads import StoreReads
 from failover.web.user_api import UserApi
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from failover.store.etcd.attaching import Attachment
 
 FILES_MAX = 65_536
+CA = "CA"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,6 +49,8 @@ class Surroundings:
     dashboard_url: str
     member_certificate: Path | None
     installed: bool
+    store: EtcdAddress | None = None
+    certificate: Path | None = None
 
 
 def run_controller(
@@ -81,6 +84,8 @@ def run_controller(
         dashboard_url=dashboard_url.rstrip("/"),
         member_certificate=member_certificate,
         installed=seed_token is not None,
+        store=store,
+        certificate=certificate if served else None,
     )
     _open_more_files()
 
@@ -207,17 +212,13 @@ class ControllerProcess:
         PROCESS.be_ready()
 
     def _causes(self, now: datetime) -> Iterator[Cause]:
-        """Those of the listeners, and the end of the member's certificate."""
-        found, file = list(self._listeners.causes(now)), self._around.member_certificate
-        if file is not None and (warning := warning_of(file, now)):
-            remedy = "Give the member of etcd a new one."
-            found.append(
-                Cause(code="certificate", subject="etcd", sentence=f"etcd: {warning}", remedy=remedy)
-            )
-        for one in found:
-            if one.code == "certificate" and self._around.installed:
+        """Those of the listeners, and the ends of the certificates for etcd."""
+        around = self._around
+        for one in (*self._listeners.causes(now), *_ending_certificates(around, now)):
+            if one.code == "certificate" and around.installed:
                 # Other controllers learn the sentence alone, so it has the command.
-                sentence = f"{one.sentence}; `failover install --renew` replaces it"
+                option = "--new-ca" if one.subject == CA else "--renew"
+                sentence = f"{one.sentence}; `failover install {option}` replaces it"
                 yield replace(one, sentence=sentence, remedy="That restarts one controller at a time.")
             else:
                 yield one
@@ -252,6 +253,32 @@ class ControllerProcess:
             elif not wanted and self._listeners.commands_open:
                 await self._listeners.close_commands()
             await asyncio.sleep(0.1)
+
+
+def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]:
+    """Of the member of etcd, of etcd's CA, and of the controller's client certificate unless its listener serves the same."""
+    store = around.store
+    client = Path(store.certificate) if store and store.certificate else None
+    served = around.certificate.absolute() if around.certificate else None
+    files = (
+        ("etcd", around.member_certificate, "Give the member of etcd a new one."),
+        ("etcd's client", client if client != served else None, "Write a new one to the same files."),
+        (
+            CA,
+            Path(store.ca) if store and store.ca else None,
+            "Add a new CA to that file, then renew all certificates with it.",
+        ),
+    )
+    for subject, file, remedy in files:
+        if file is not None and (warning := warning_of(file, now, bundle=subject == CA)):
+            page = pages_for(file, now, bundle=subject == CA)
+            yield Cause(
+                code="certificate",
+                subject=subject,
+                sentence=f"{subject}: {warning}",
+                remedy=remedy,
+                page=page,
+            )
 
 
 def _open_more_files() -> None:

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from failover.model.errors import LocalFault
+from failover.model.expiry import Ending
 from failover.model.ids import ClusterName
 from failover.model.policy import FenceMode, Policy
 from failover.model.ports import Clock
@@ -25,6 +26,7 @@ class AccessWarning:
     cluster: ClusterName
     sentence: str
     remedy: str
+    page: bool = False
 
 
 def open_clusters(
@@ -67,8 +69,6 @@ def access_warnings(
     """What is wrong with clusters that are open: an old kubeconfig in use, credentials that end soon, one API server under
     two names.
     """
-    from failover.kube.connection.credentials import lifetimes
-
     places = defaultdict(list)
     for name, cluster in clusters.items():
         places[cluster.config.server, cluster.config.server_name].append(name)
@@ -79,15 +79,7 @@ def access_warnings(
                 sentence=f"{problems[name]}; what it said before stays in use",
                 remedy="Mend the file; it is read again by itself.",
             )
-        for one in lifetimes(cluster.config):
-            if one.ends_soon(at.timestamp()):
-                ends = datetime.fromtimestamp(one.ends, UTC)
-                yield AccessWarning(
-                    code="credentials-end",
-                    cluster=name,
-                    sentence=f"the {one.what} in the kubeconfig of {name} ends on {ends:%Y-%m-%d at %H:%M} UTC",
-                    remedy="Renew it and write it into the kubeconfig, which is read again by itself.",
-                )
+        yield from _first_to_end(name, cluster, at)
     for (server, _), names in places.items():
         for name in names[1:]:
             yield AccessWarning(
@@ -96,3 +88,25 @@ def access_warnings(
                 sentence=f"clusters {names[0]} and {name} reach the same API server, {server}, so its room counts twice",
                 remedy="Mend the context of one of them, or take one out of the policy.",
             )
+
+
+def _first_to_end(name: ClusterName, cluster: "KubeCluster", at: datetime) -> Iterator[AccessWarning]:
+    """Of the cluster's CA and the credentials in its kubeconfig, the most urgent one."""
+    from failover.kube.connection.certificates import authority_lifetime
+    from failover.kube.connection.credentials import lifetimes
+
+    config, found = cluster.config, []
+    for one in filter(None, (*lifetimes(config), authority_lifetime(config.ca_pem))):
+        level = one.ending_at(at.timestamp())
+        # The kubelet replaces a token file when a fifth of its life is left, so only a later age shows a fault.
+        if level is Ending.PAGES or (level and not (config.token_file and one.what == "token")):
+            found.append((level, one))
+    for level, one in sorted(found, key=lambda pair: (-pair[0], pair[1].ends))[:1]:
+        ends = datetime.fromtimestamp(one.ends, UTC)
+        yield AccessWarning(
+            code="credentials-end",
+            cluster=name,
+            sentence=f"the {one.what} in the kubeconfig of {name} ends on {ends:%Y-%m-%d at %H:%M} UTC",
+            remedy="Renew it and write it into the kubeconfig, which is read again by itself.",
+            page=level is Ending.PAGES,
+        )

@@ -77,7 +77,7 @@ class ZoneSpec(Document):
     )
     credentials_expire: Line = Field(
         "",
-        description="Date on which the credentials end, as YYYY-MM-DD. `status` warns from 14 days before.",
+        description="Date on which the credentials end, as YYYY-MM-DD. `status` warns from 60 days before.",
     )
     endpoint: Line = Field(
         "",

@@ -3,18 +3,17 @@
 import ssl
 import time
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 from pathlib import Path
 
 from failover.fingerprints import fingerprint
 from failover.model.errors import LocalFault
+from failover.model.expiry import Ending, ending
 from failover.secret_files import read_private_file
 
 CHECK_EVERY_S = 1.0
 PATIENCE_S = 10.0
 """Certificate and key are written one after the other; for a moment they do not match."""
-ENDS_SOON, ENDS_SOON_SHARE = timedelta(days=14), 6
-"""Told so long before its end, or a sixth of its life if that is less."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,6 +54,10 @@ class ServedCertificate:
             return f"the certificate {self._files[0]} ended on {ends}, so vantages do not connect"
         return _ending(self._files[0], served.begins, served.ends, now)
 
+    def pages(self, now: datetime) -> bool:
+        """Whether the one that is served ends so soon that it needs a person now."""
+        return ending(self._served.ends - now, self._served.ends - self._served.begins) is Ending.PAGES
+
     def _follow(self, now: float) -> None:
         seen = fingerprint(self._files)
         if seen == self._seen:
@@ -69,19 +72,35 @@ class ServedCertificate:
             self._refusal = ""
 
 
-def warning_of(file: Path, now: datetime) -> str:
-    """Returns the warning about a certificate file that another program serves, such as etcd; "" if there is none."""
-    from cryptography.x509 import load_pem_x509_certificate
+def warning_of(file: Path, now: datetime, *, bundle: bool = False) -> str:
+    """Returns the warning about a certificate file that we do not serve; "" if there is none. `bundle`: see `_life_of`."""
+    life = _life_of(file, bundle=bundle)
+    return (
+        _ending(file, *life, now)
+        if life
+        else f"{file} holds no certificate that can be read, so its end is unknown"
+    )
+
+
+def pages_for(file: Path, now: datetime, *, bundle: bool = False) -> bool:
+    life = _life_of(file, bundle=bundle)
+    return life is not None and ending(life[1] - now, life[1] - life[0]) is Ending.PAGES
+
+
+def _life_of(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:
+    """Of the file's first certificate. Of a `bundle` of CAs the longest-lived counts, because an old one stays there during a rotation."""
+    from cryptography.x509 import load_pem_x509_certificates
 
     try:
-        found = load_pem_x509_certificate(file.read_bytes())
+        found = load_pem_x509_certificates(file.read_bytes())
     except (OSError, ValueError):
-        return f"{file} holds no certificate that can be read, so its end is unknown"
-    return _ending(file, found.not_valid_before_utc, found.not_valid_after_utc, now)
+        return None
+    one = max(found, key=lambda one: one.not_valid_after_utc) if bundle else found[0]
+    return one.not_valid_before_utc, one.not_valid_after_utc
 
 
 def _ending(file: Path, begins: datetime, ends: datetime, now: datetime) -> str:
-    if ends - now > min(ENDS_SOON, (ends - begins) / ENDS_SOON_SHARE):
+    if not ending(ends - now, ends - begins):
         return ""
     return f"the certificate {file} {'ended' if ends <= now else 'ends'} on {ends:%Y-%m-%d %H:%M} UTC"
 

@@ -324,6 +324,7 @@ class Listeners:
                 subject="",
                 sentence=warning,
                 remedy="Write a new certificate and its key to the same files; they are served without a restart.",
+                page=self._certificate is not None and self._certificate.pages(now),
             )
 
     async def close(self) -> None:

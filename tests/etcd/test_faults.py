@@ -174,7 +174,9 @@ async def test_members_in_one_region_are_warned_of(etcd: Etcd, opened: Opener) -
     assert "m0, m1 are in region m" in next(layout_warnings(members, ("m", "m2")))
 
 
-async def test_a_wrong_certificate_is_named(tmp_path: Path, opened: Opener) -> None:
+async def test_a_wrong_certificate_is_named_and_a_new_one_needs_no_restart(
+    tmp_path: Path, opened: Opener
+) -> None:
     (tmp_path / "other").mkdir()
     ours, other = (write_certificates(one, ["127.0.0.1"], []) for one in (tmp_path, tmp_path / "other"))
     with running_etcd(tmp_path, 1, wait=False) as etcd:
@@ -201,4 +203,13 @@ async def test_a_wrong_certificate_is_named(tmp_path: Path, opened: Opener) -> N
         assert (await lead(await opened(address, "one"))).epoch == 1
         assert "does not vouch" in (await opened(replace(address, ca=str(other.authority)), "two")).trouble
         stranger = replace(address, certificate=str(other.certificate), key=str(other.key))
-        assert "--store-cert" in (await opened(stranger, "three")).trouble
+        store = await opened(stranger, "three")
+        assert "--store-cert" in store.trouble
+        other.certificate.write_bytes(ours.certificate.read_bytes())
+        other.key.write_bytes(ours.key.read_bytes())
+        following = asyncio.ensure_future(store.follow())
+        async with asyncio.timeout(60):
+            while store.trouble:  # noqa: ASYNC110
+                await asyncio.sleep(0.1)
+        following.cancel()
+        await asyncio.gather(following, return_exceptions=True)

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from failover.authority import new_authority, pem_of
 from failover.controller.clock import SystemClock
 from failover.kube import access_warnings, open_clusters
 from failover.kube.connection import files
@@ -106,6 +107,20 @@ def test_credentials_that_end_soon_are_told(tmp_path: Path) -> None:
     told = {item.cluster: item.sentence for item in access_warnings(found, {}, NOW)}
     assert set(told) == {"certificate", "token", "file"}
     assert f"{NOW + timedelta(days=1):%Y-%m-%d}" in told["token"]
+
+
+@pytest.mark.parametrize(("days", "pages"), [(100, []), (50, [False]), (10, [True])])
+def test_a_clusters_ca_warns_and_then_pages_before_it_ends(
+    days: int, pages: list[bool], tmp_path: Path
+) -> None:
+    policy, life = fleet(tmp_path, a={"token": "t"}), timedelta(days=3650)
+    bundle = pem_of(new_authority("ca", one).certificate for one in (life, timedelta(days=1)))
+    config = yaml.safe_load((path := tmp_path / "kube" / "config").read_text())
+    config["clusters"][0]["cluster"]["certificate-authority-data"] = base64.b64encode(bundle).decode()
+    path.write_text(yaml.safe_dump(config))
+    found, _ = open_clusters(policy, SystemClock())
+    told = list(access_warnings(found, {}, NOW + life - timedelta(days=days)))
+    assert [one.page for one in told if "CA certificate" in one.sentence] == pages
 
 
 def test_two_contexts_for_one_api_server_are_told(tmp_path: Path) -> None:

@@ -238,4 +238,6 @@ async def test_a_renewed_certificate_is_served_and_a_broken_one_is_told(
         "a certificate of a month is not renewed after ten days"
     )
     assert "ends on 2026-03-02" in watched.warning(NOW)
+    early = NOW - timedelta(days=5)
+    assert (bool(watched.warning(early)), watched.pages(early), watched.pages(NOW)) == (True, False, True)
     assert "ended on 2026-03-02" in watched.warning(NOW + timedelta(days=1))

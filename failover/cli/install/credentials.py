@@ -13,10 +13,11 @@ from failover.cli.install import ca_file
 from failover.cli.install.options import Installing
 from failover.cli.install.site import Site, host_and_port
 from failover.cli.install.survey import Layout
+from failover.model.expiry import WARNS_BEFORE
 from failover.rendering.releases import NAMESPACE
 from failover.web.tokens import new_token
 
-LIFE, RENEWED_BEFORE = timedelta(days=730), timedelta(days=30)
+LIFE, RENEWED_BEFORE = timedelta(days=730), WARNS_BEFORE
 LOCAL_MEMBER = f"failover-etcd.{NAMESPACE}.svc"
 
 

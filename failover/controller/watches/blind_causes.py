@@ -222,6 +222,7 @@ def _ways(context: Context) -> Iterator[Cause]:
             subject=item.cluster,
             sentence=item.sentence,
             remedy=item.remedy,
+            page=item.page or None,
             reason=_impersonal(item.sentence, item.cluster),
         )
     first: dict[str, ClusterName] = {}

@@ -42,6 +42,20 @@ def authorities(data: bytes) -> str:
     return "\n".join(blocks) + "\n"
 
 
+@lru_cache(maxsize=2048)
+def authority_lifetime(ca_pem: str) -> Lifetime | None:
+    """Of the longest-lived certificate of a bundle, because an old CA stays in it during a rotation. None if that is unknown."""
+    from cryptography.x509 import load_pem_x509_certificates
+
+    try:
+        last = max(load_pem_x509_certificates(ca_pem.encode()), key=lambda one: one.not_valid_after_utc)
+    except ValueError:
+        return None
+    return Lifetime(
+        "CA certificate", last.not_valid_before_utc.timestamp(), last.not_valid_after_utc.timestamp()
+    )
+
+
 def _load(blocks: list[str]) -> None:
     ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata="\n".join(blocks))
 

@@ -4,13 +4,15 @@ import base64
 import json
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import Any
 from urllib.parse import urlsplit
 
 from failover.kube.connection.files import Entry
+from failover.model.expiry import Ending, ending
 
 NEVER = float("inf")
-WEEK_S = 7 * 86400.0
+CENTURY_S = 36_525 * 86400.0
 CERTIFICATE = "client certificate"
 
 
@@ -54,9 +56,11 @@ class Lifetime:
     begins: float
     ends: float
 
-    def ends_soon(self, at: float) -> bool:
-        """True in its last tenth, at most a week: a credential that is renewed daily raises no warning."""
-        return at >= self.ends - min(WEEK_S, (self.ends - self.begins) / 10)
+    def ending_at(self, at: float) -> Ending:
+        left_s, life_s = (
+            min(max(seconds, 0.0), CENTURY_S) for seconds in (self.ends - at, self.ends - self.begins)
+        )
+        return ending(timedelta(seconds=left_s), timedelta(seconds=life_s))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

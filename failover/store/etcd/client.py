@@ -2,7 +2,10 @@
 
 import asyncio
 import os
+import ssl
+import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -11,6 +14,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # its errors come as exceptions
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
 import grpc
 
+from failover.fingerprints import fingerprint
 from failover.model.errors import LocalFault, NoQuorum, StoreUnavailable
 from failover.model.store_member import StoreMember
 from failover.model.text import one_line
@@ -19,6 +23,7 @@ from failover.store.address import EtcdAddress
 from failover.store.etcd.messages import pb
 
 CALL_S, PATIENCE_S, AGAIN_S = 1.5, 4.0, 0.05
+FILES_EVERY_S = 5.0
 BYTES_A_SECOND = 500_000
 """A large request gets more time."""
 NEEDS_LEADER = (("hasleader", "true"),)
@@ -51,11 +56,24 @@ class Client:
         self.address, self._current, self._closed = address, 0, False
         self._names: dict[str, str] = {}
         self._listed: set[str] = set()
-        tls = _credentials(address)
-        self._channels = [
-            grpc.aio.secure_channel(one, tls, OPTIONS) if tls else grpc.aio.insecure_channel(one, OPTIONS)
-            for one in address.endpoints
-        ]
+        self._files = tuple(Path(one) for one in (address.ca, address.certificate, address.key) if one)
+        self._seen, self._checked_at = fingerprint(self._files), time.monotonic()
+        self._channels = _channels(address)
+        self._replaced: list[Any] = []
+        """The channels from before the last renewal. Calls may still be under way on them."""
+
+    async def _follow_files(self) -> None:
+        """Connects anew with renewed certificates. Files that cannot be read, or do not match yet, leave the old ones in use."""
+        if not self._files or time.monotonic() - self._checked_at < FILES_EVERY_S:
+            return
+        self._checked_at = time.monotonic()
+        if (seen := fingerprint(self._files)) == self._seen or not _are_usable(self.address):
+            return
+        with suppress(StoreUnavailable):
+            renewed, outdated = _channels(self.address), self._replaced
+            self._seen, self._replaced, self._channels = seen, self._channels, renewed
+            for channel in outdated:
+                await channel.close()
 
     async def txn(
         self,
@@ -85,6 +103,7 @@ class Client:
     async def _call(self, method: str, request: bytes, patience_s: float, call_s: float) -> bytes:
         loop, failures = asyncio.get_running_loop(), dict[int, str]()
         until = loop.time() + patience_s
+        await self._follow_files()
         while not self._closed:
             number = self._current
             try:
@@ -158,8 +177,26 @@ class Client:
 
     async def close(self) -> None:
         self._closed = True
-        for channel in self._channels:
+        for channel in (*self._channels, *self._replaced):
             await channel.close()
+
+
+def _channels(address: EtcdAddress) -> list[Any]:
+    tls = _credentials(address)
+    return [
+        grpc.aio.secure_channel(one, tls, OPTIONS) if tls else grpc.aio.insecure_channel(one, OPTIONS)
+        for one in address.endpoints
+    ]
+
+
+def _are_usable(address: EtcdAddress) -> bool:
+    try:
+        context = ssl.create_default_context(cafile=address.ca)
+        if address.certificate:
+            context.load_cert_chain(address.certificate, address.key, password=lambda: b"")
+    except OSError:
+        return False
+    return True
 
 
 def _credentials(address: EtcdAddress) -> Any:
