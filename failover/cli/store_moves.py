@@ -1,4 +1,4 @@
-"""Carries out `failover store copy`, `store detach` and `store attach`."""
+"""Carries out `failover store backup`, `store copy`, `store detach` and `store attach`."""
 
 import asyncio
 import time
@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client.remote import Remote
+from failover.cli.client.remote import Remote, remote_of
 from failover.cli.client.sending import Unreachable, ask_controller, command, message_of
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
@@ -51,6 +51,35 @@ def copy(source: str, target: str, *files: Path | None) -> None:
     render.line(
         f"{target} has the store: both journals end at entry {head[0]}{f', hash {head[1][:12]}' if head[0] else ''}"
     )
+
+
+def backup(place: Place, target: Path) -> None:
+    """From a controller over the network, or else from the state directory. Raises Stop, StoreError."""
+    from failover.store.backups import Contents, write_backup
+    from failover.store.segments import Segment, segment_in
+
+    if place.remote is None:
+        return copy(str(place.state), str(target))
+    remote = remote_of(place.remote)
+
+    def segment_after(after: int) -> Segment | None:
+        text = remote.call(api.SEGMENT, api.After(after=after))["segment"]
+        return segment_in(text) if text else None
+
+    found = remote.call(api.BACKUP, api.Nothing())
+    documents = found["documents"] | {PEOPLE_KEY: _in_doubt(found["documents"].get(PEOPLE_KEY, ""))}
+    contents = Contents(
+        install_id=found["install_id"],
+        head=found["head"],
+        hash=found["hash"],
+        epoch=found["epoch"],
+        documents=documents,
+    )
+    try:
+        write_backup(target, contents, segment_after)
+    except UsageError as error:
+        raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
+    return render.line(f"{target} has the backup: its journal is verified, and ends at entry {contents.head}")
 
 
 def _in_doubt(stored: str) -> str:

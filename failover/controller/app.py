@@ -43,7 +43,7 @@ from failover.controller.status.drills import drills_row
 from failover.controller.status.outlook import Outlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.unserved import Unserved
-from failover.controller.store_upkeep import StoreUpkeep
+from failover.controller.store_upkeep import StoreOnDisk, StoreUpkeep
 from failover.controller.watches.blind_causes import Cause
 from failover.controller.watches.blindness import BlindnessWatch
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch
@@ -60,7 +60,6 @@ from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy
 from failover.model.ports import Replica
-from failover.model.store_space import StoreOnDisk
 from failover.model.time import Now
 from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task

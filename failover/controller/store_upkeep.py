@@ -1,13 +1,38 @@
 """Measures the store's volume, seals old journal entries, and trims from etcd what two controllers have sealed."""
 
 from contextlib import suppress
+from typing import Protocol, runtime_checkable
 
 from failover.controller.peers import Peers
 from failover.controller.state.context import Context
 from failover.model.errors import StoreDoubt, StoreError
-from failover.model.store_space import StoreOnDisk, Trimmable
+from failover.model.store_space import Space
 
 EVERY_S, BEHIND_EVERY_S, AFTER_DAMAGE_S = 2.0, 0.1, 300.0
+
+
+@runtime_checkable
+class StoreOnDisk(Protocol):
+    """The further operations of a store that has a file in the state directory. They raise StoreError."""
+
+    async def volume(self) -> Space: ...
+
+    async def seal(self) -> bool:
+        """Moves the oldest entries into one compressed segment. Returns False if too few are old enough."""
+        ...
+
+    async def sealed_until(self) -> int:
+        """The last entry that is in a verified segment; 0 if there is none."""
+        ...
+
+
+@runtime_checkable
+class Trimmable(Protocol):
+    """A shared store, which needs to hold only the entries that the controllers have not sealed."""
+
+    async def trim(self, until: int) -> bool:
+        """Removes some of the entries up to this one. Returns whether more remain. Only the leader may. Raises StoreError."""
+        ...
 
 
 class StoreUpkeep:

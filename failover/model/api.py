@@ -182,6 +182,10 @@ class Drilling(Said):
     domain: str = ""
 
 
+class After(Request):
+    after: int = 0
+
+
 class Page(Request):
     after: int = 0
     run: str | None = None
@@ -215,6 +219,14 @@ class Standing(TypedDict):
     leader: Data | None
     head: tuple[int, str]
     install_id: str
+
+
+class Segment(TypedDict):
+    segment: str | None
+
+
+class Checkpoint(TypedDict):
+    checkpoint: list[Any] | None
 
 
 class Entries(TypedDict):
@@ -424,7 +436,9 @@ STATUS = Route("status", "The stored status; null before the first.", Nothing, D
 STANDING = Route("standing", "The lease, and the end of the journal.", Nothing, Standing, method="GET", leader=False)
 JOURNAL = Route("journal", f"At most {ENTRIES_MAX} journal entries, in order.", Page, Entries, method="GET", leader=False)
 DEPLOYED = Route("deployed", "The last deploy of an application; without one, the deletions.", OfApplication, Data | list[Data] | None, ADMIN, method="GET", leader=False, fleet=True)
-CHECKPOINT = Route("checkpoint", "What follows from the journal up to a recent entry; null before the first checkpoint.", Nothing, list[Any] | None, ADMIN, method="GET", leader=False, fleet=True)
+CHECKPOINT = Route("checkpoint", "What follows from the journal up to a recent entry; null before the first checkpoint.", Nothing, Checkpoint, ADMIN, method="GET", leader=False, fleet=True)
+BACKUP = Route("backup", "Begins a backup: all documents of the store, and the end of the journal at that moment.", Nothing, Data, ADMIN, method="GET", leader=False, fleet=True)
+SEGMENT = Route("segment", "For a backup: the compressed journal entries after one; null at the end.", After, Segment, ADMIN, method="GET", leader=False, fleet=True)
 PLAN = Route("plan", "Make a plan, and change nothing.", Planning, Planned, bytes_max=LARGE_BYTES)
 SURVIVABILITY = Route("survivability", "What the loss of each domain would mean.", Surviving, Data)
 LEAVE = Route("leave", "Whether a cluster may leave the fleet.", Leaving, Data)

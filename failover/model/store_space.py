@@ -2,7 +2,6 @@
 
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import Protocol, runtime_checkable
 
 MIB = 1 << 20
 
@@ -44,27 +43,3 @@ def quota_space(file_bytes: int, in_use_bytes: int, quota_bytes: int) -> Space:
     """etcd reuses the free pages of its file, but refuses every write once the file itself has reached the quota."""
     counts_file = not in_use_bytes or file_bytes >= quota_bytes
     return Space(used_bytes=file_bytes if counts_file else in_use_bytes, size_bytes=quota_bytes)
-
-
-@runtime_checkable
-class StoreOnDisk(Protocol):
-    """The further operations of a store that has a file in the state directory. They raise StoreError."""
-
-    async def volume(self) -> Space: ...
-
-    async def seal(self) -> bool:
-        """Moves the oldest entries into one compressed segment. Returns False if too few are old enough."""
-        ...
-
-    async def sealed_until(self) -> int:
-        """The last entry that is in a verified segment; 0 if there is none."""
-        ...
-
-
-@runtime_checkable
-class Trimmable(Protocol):
-    """A shared store, which needs to hold only the entries that the controllers have not sealed."""
-
-    async def trim(self, until: int) -> bool:
-        """Removes some of the entries up to this one. Returns whether more remain. Only the leader may. Raises StoreError."""
-        ...

@@ -8,6 +8,7 @@ from failover.status.condition import Condition, Severity
 from failover.status.document import Member, Status
 
 FOR_VOLUME = "Enlarge it; in a cluster it is the claim data-failover-controller-0 in the namespace failover."
+RUNBOOK = ("failover runbook store-fills",)
 FOR_QUOTA = "Raise `etcd.quotaBytes` in the values of `failover install`, or etcd's --quota-backend-bytes."
 
 
@@ -33,25 +34,27 @@ def quotas_of(status: Status) -> dict[str, Space]:
 
 def of_space(status: Status) -> Iterator[Condition]:
     """One condition for all volumes and one for all members, because they fill together."""
-    if not status["leader"].get("disk"):  # `disk-full` says it then
-        yield from _filling("volume-fills", "the volume of controller", volumes_of(status), FOR_VOLUME)
-    yield from _filling("quota-fills", "the quota of etcd's member", quotas_of(status), FOR_QUOTA)
+    volume = _filling("the volume of controller", volumes_of(status), FOR_VOLUME)
+    if volume and not status["leader"].get("disk"):  # otherwise `disk-full` says it
+        yield Condition.of(
+            "volume-fills", severity=volume[0], summary=volume[1], sentence=volume[2], commands=RUNBOOK
+        )
+    if quota := _filling("the quota of etcd's member", quotas_of(status), FOR_QUOTA):
+        yield Condition.of(
+            "quota-fills", severity=quota[0], summary=quota[1], sentence=quota[2], commands=RUNBOOK
+        )
 
 
-def _filling(code: str, what: str, spaces: Mapping[str, Space], remedy: str) -> Iterator[Condition]:
+def _filling(what: str, spaces: Mapping[str, Space], remedy: str) -> tuple[Severity, str, str] | None:
+    """(severity, summary, sentence) of the fullest; None if all have room."""
     found = sorted(
         (name for name, one in spaces.items() if one.fullness), key=lambda name: -spaces[name].fullness
     )
     if not found:
-        return
+        return None
     worst = spaces[found[0]]
     summary = f"{what} {found[0]} is {worst.share:.0%} full"
     others = f", and it is nearly full at {some(found[1:])} too" if found[1:] else ""
     when = "now" if worst.fullness is Fullness.RESERVE else f"from {Fullness.RESERVE.value}% on"
-    yield Condition.of(
-        code,
-        severity=Severity.PAGE if worst.fullness >= Fullness.PAGE else Severity.WARN,
-        sentence=f"{capitalised(summary)}{others}. Deploys, pushes and drills are refused {when}. {remedy}",
-        commands=("failover runbook store-fills",),
-        summary=summary,
-    )
+    sentence = f"{capitalised(summary)}{others}. Deploys, pushes and drills are refused {when}. {remedy}"
+    return Severity.PAGE if worst.fullness >= Fullness.PAGE else Severity.WARN, summary, sentence

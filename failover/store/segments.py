@@ -5,6 +5,7 @@ the segment's own. So every reading verifies the segment.
 """
 
 import asyncio
+import base64
 import json
 import lzma
 import sqlite3
@@ -74,6 +75,20 @@ def unpacked(segment: Segment) -> tuple[Line, ...]:
     return tuple(lines)
 
 
+def text_of_segment(segment: Segment) -> str:
+    data = base64.b64encode(segment.data).decode()
+    return json.dumps([segment.first, segment.last, segment.previous_hash, segment.hash, data])
+
+
+def segment_in(text: str) -> Segment:
+    """Raises StoreDoubt."""
+    try:
+        first, last, previous_hash, digest, data = json.loads(text)
+        return Segment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
+    except (ValueError, TypeError):
+        raise StoreDoubt("a segment of the journal was not written by this release of failover") from None
+
+
 # -- reading -----------------------------------------------------------------------------------------------------------
 
 
@@ -87,7 +102,7 @@ def line_of_row(row: tuple[int, int, str, str, str, str, str]) -> Line:
 
 def select_lines(connection: sqlite3.Connection, after: int, run: str | None, limit: int) -> list[Line]:
     """The entries of one run or of all, sealed or not. Raises StoreDoubt."""
-    with _one_moment(connection):
+    with one_moment(connection):
         found = list(islice(_sealed_lines(connection, after, run), limit))
         where, names = ("", ()) if run is None else ("AND run = ? AND run <> ''", (run,))
         sql = f"SELECT * FROM journal WHERE sequence > ? {where} ORDER BY sequence LIMIT ?"  # noqa: S608
@@ -95,7 +110,7 @@ def select_lines(connection: sqlite3.Connection, after: int, run: str | None, li
 
 
 @contextmanager
-def _one_moment(connection: sqlite3.Connection) -> Iterator[None]:
+def one_moment(connection: sqlite3.Connection) -> Iterator[None]:
     """Otherwise entries could move into a segment between two queries."""
     begins = not connection.in_transaction
     if begins:
@@ -149,6 +164,14 @@ def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
     return lines
 
 
+def next_segment(connection: sqlite3.Connection, after: int) -> Segment | None:
+    """For another machine: the entries that follow, whether they are sealed here or not. Raises StoreDoubt."""
+    if (segment := segment_after(connection, after)) is not None:
+        unpacked(segment)  # a damaged copy leaves the answer to another controller
+        return segment
+    return packed(lines) if (lines := stretch_after(connection, after)) else None
+
+
 # -- sealing -----------------------------------------------------------------------------------------------------------
 
 
@@ -157,18 +180,18 @@ async def seal_oldest(read: Work, write: Work) -> bool:
     if not (lines := await read(_oldest_if_due)):
         return False
     segment = await asyncio.to_thread(packed, lines)
-    await write(partial(_keep, segment=segment, runs={one.run for one in lines} - {""}))
+    await write(partial(keep_segment, segment=segment, runs={one.run for one in lines} - {""}))
     return True
 
 
 def _oldest_if_due(connection: sqlite3.Connection) -> list[Line]:
-    with _one_moment(connection):
+    with one_moment(connection):
         sealed = sealed_end(connection)[0]
         head = connection.execute("SELECT max(sequence) FROM journal").fetchone()[0] or 0
         return stretch_after(connection, sealed) if head - sealed >= RECENT_ENTRIES + SEGMENT_ENTRIES else []
 
 
-def _keep(connection: sqlite3.Connection, segment: Segment, runs: set[str]) -> None:
+def keep_segment(connection: sqlite3.Connection, segment: Segment, runs: set[str]) -> None:
     """Inside one transaction, so a crash leaves the entries in exactly one place. The first segment also migrates the file."""
     migrate(connection, SCHEMA_VERSION)
     last, digest = sealed_end(connection)

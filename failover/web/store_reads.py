@@ -14,7 +14,9 @@ from failover.controller.state.deletions import DELETIONS_KEY
 from failover.controller.state.releases import RELEASE_KEY
 from failover.model.api import ENTRIES_MAX, Page
 from failover.model.ports import Store, StoreReader
+from failover.store.backups import contents_of, read_from
 from failover.store.reader import open_reader
+from failover.store.segments import next_segment, text_of_segment
 
 SHARED_S = 0.2
 """Those who watch get the same reading for this long."""
@@ -56,8 +58,20 @@ class StoreReads:
         found = await self._store.get(f"{RELEASE_KEY}{application}" if application else DELETIONS_KEY)
         return (found or (0, "null"))[1].encode()
 
+    async def backup(self) -> bytes:
+        return await asyncio.get_running_loop().run_in_executor(
+            self._slow, lambda: msgspec.json.encode(read_from(self._state, contents_of))
+        )
+
+    async def segment(self, after: int) -> bytes:
+        def encoded() -> bytes:
+            found = read_from(self._state, lambda store: next_segment(store, min(max(after, 0), 2**62)))
+            return msgspec.json.encode({"segment": found and text_of_segment(found)})
+
+        return await asyncio.get_running_loop().run_in_executor(self._slow, encoded)
+
     async def checkpoint(self) -> bytes:
-        return (await self._store.get(CHECKPOINT_KEY) or (0, "null"))[1].encode()
+        return b'{"checkpoint":%b}' % (await self._store.get(CHECKPOINT_KEY) or (0, "null"))[1].encode()
 
     async def _share(self, name: str, head: int, read: Callable[[], Any]) -> bytes:
         at, known, found = self._shared.get(name, (0.0, -1, None))

@@ -123,8 +123,10 @@ class UserApi:
             return await self._reads.journal(request)
         if isinstance(request, api.OfApplication):
             return await self._reads.deployed(request.application)
-        if route is api.CHECKPOINT:
-            return await self._reads.checkpoint()
+        if isinstance(request, api.After):
+            return await self._reads.segment(request.after)
+        if route in (api.CHECKPOINT, api.BACKUP):
+            return await (self._reads.backup if route is api.BACKUP else self._reads.checkpoint)()
         if route is not api.HELLO:
             return await (self._reads.status if route is api.STATUS else self._reads.standing)(head)
         name, acting = controller.ports.identity.holder, controller.acting

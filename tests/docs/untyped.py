@@ -39,9 +39,6 @@ RUN_ELSEWHERE = {
         "failover join third --witness",
         "failover install east west third --image registry.example/failover:0.2",
         "failover join east west onprem --endpoint service/ingress-nginx/ingress-nginx-controller",
-        "kubectl -n failover exec failover-controller-0 -c controller -- failover store copy /var/lib/failover/state /tmp/backup",
-        "kubectl -n failover cp -c controller failover-controller-0:/tmp/backup backup",
-        "kubectl -n failover exec failover-controller-0 -c controller -- rm -r /tmp/backup",
     ),
     "It needs an installation. tests/install types the first, and tests/etcd the second with other names.": (
         "failover uninstall --with-data",

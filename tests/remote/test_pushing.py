@@ -15,9 +15,13 @@ import pytest
 import yaml
 
 from failover.cli import exit_codes as exits
+from failover.controller.state.operator_state import PEOPLE_KEY
+from failover.controller.stored_policy import REVISIONS_KEY
 from failover.model import api
+from failover.store.reader import open_reader
 from tests.federation.worlds import write_files
 from tests.remote.laptops import Laptop, ask, token_in
+from tests.store.test_segments import verified
 from tests.support.shop import Shop
 
 SECRET = (
@@ -92,6 +96,19 @@ def test_a_rollback_keeps_users_and_a_push_keeps_an_admin(shop: Shop, admin: Lap
     assert "has no file" in admin.run("policy push --yes", exits.REFUSED)
     (admin.folder / "policies/user-lab-admin.yaml").unlink()
     assert "no admin" in admin.run("policy push --yes", exits.REFUSED)
+
+
+def test_a_backup_from_a_laptop_has_the_journal_and_the_policy_and_is_in_doubt(
+    shop: Shop, admin: Laptop
+) -> None:
+    assert "its journal is verified" in admin.run("store backup backup")
+    assert "has a store already" in admin.run("store backup backup", exits.USAGE)
+    rows = verified(admin.folder / "backup")
+    assert rows == verified(shop.lab.state)[: len(rows)]
+    with open_reader(admin.folder / "backup") as backup, open_reader(shop.lab.state) as live:
+        assert backup.document(REVISIONS_KEY) == live.document(REVISIONS_KEY)
+        assert backup.document(REVISIONS_KEY)[0]["number"] == 1
+        assert "this store is a backup" in backup.document(PEOPLE_KEY)["doubt"]
 
 
 def test_of_two_pushes_at_once_one_is_refused(shop: Shop, admin: Laptop) -> None:

@@ -40,7 +40,16 @@ MAY = {
     "viewer": VIEWER | {"drill-plan"},
     "responder": RESPONDER,
     "lab-admin": RESPONDER
-    | {"policy-check", "policy-push", "store-detach", "store-attach", "deployed"}
+    | {
+        "policy-check",
+        "policy-push",
+        "store-detach",
+        "store-attach",
+        "deployed",
+        "checkpoint",
+        "backup",
+        "segment",
+    }
     | {"zone-checks", "zone-prepare", "zone-selftest", "name-release"},
     "shop-responder": LIMITED,
     "shop-admin": LIMITED,

@@ -5,6 +5,7 @@ import signal
 import sqlite3
 import sys
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +15,11 @@ from failover.controller.clock import SystemClock
 from failover.execution.runs.hash_chain import Line, genesis, verify
 from failover.model.errors import StoreDoubt
 from failover.store import segments
+from failover.store.backups import contents_of, read_from, write_backup
 from failover.store.errors import NoStore
 from failover.store.moving import back_up
-from failover.store.reader import open_reader
+from failover.store.reader import has_store, open_reader
+from failover.store.segments import next_segment
 from failover.store.sqlite import SQLiteStore
 from tests.store.worlds import lead, said
 
@@ -122,6 +125,25 @@ async def test_a_kill_during_the_migration_or_the_sealing_loses_nothing(
     assert await sealer.wait() == -signal.SIGKILL
     assert verified(tmp_path) == before
     assert (await seal_all(tmp_path), verified(tmp_path)) == (50, before)
+
+
+@pytest.mark.parametrize("sealed", [False, True])
+async def test_a_backup_has_the_journal_up_to_its_documents_while_the_store_grows(
+    sealed: bool, tmp_path: Path
+) -> None:
+    await write(tmp_path)
+    before, contents = verified(tmp_path), read_from(tmp_path, contents_of)
+    await write(tmp_path, 30)
+    if sealed:
+        await seal_all(tmp_path)
+    write_backup(
+        tmp_path / "backup", contents, lambda after: read_from(tmp_path, partial(next_segment, after=after))
+    )
+    assert verified(tmp_path / "backup") == before
+    await write(tmp_path / "backup", 1)
+    with pytest.raises(StoreDoubt, match="no longer has journal entry 1"):
+        write_backup(tmp_path / "broken", contents, lambda _: None)
+    assert not has_store(tmp_path / "broken")
 
 
 async def test_a_changed_entry_is_not_sealed(tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ class RemoteReader:
         if key.partition("/")[0] in ("releases", "deletions"):
             return self._get(api.DEPLOYED, api.OfApplication(application=key.partition("/")[2]))
         if key == "checkpoint":
-            return self._get(api.CHECKPOINT, api.Nothing())
+            return self._get(api.CHECKPOINT, api.Nothing())["checkpoint"]
         if key != "status":
             raise NoStore(f"the document {key} can be read only on a controller's machine")
         return self._get(api.STATUS, api.Nothing())

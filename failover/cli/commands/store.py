@@ -1,11 +1,25 @@
-"""The commands about the store itself: `store copy`, `store detach`, `store attach`."""
+"""The commands about the store itself: `store backup`, `store copy`, `store detach`, `store attach`."""
 
+from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from failover.cli.app import Reason, State, StoreCa, StoreCert, StoreKey, Yes, store_app
 from failover.cli.directories import place_of
+
+
+@store_app.command("backup")
+def store_backup(
+    target: Annotated[
+        Path, typer.Argument(metavar="DIR", help="A directory on this machine that holds no store.")
+    ],
+    state: State = None,
+) -> None:
+    """Take a backup of the store while the controllers run. With a client file it needs an admin of the whole fleet."""
+    from failover.cli.store_moves import backup
+
+    backup(place_of(state), target)
 
 
 @store_app.command("copy")

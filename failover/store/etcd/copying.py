@@ -15,7 +15,6 @@ from failover.store.backends import backend_of
 from failover.store.etcd.client import Client
 from failover.store.etcd.follower import Follower
 from failover.store.etcd.keyspace import Keyspace, head_in, head_value, numbered
-from failover.store.etcd.lending import text_of_segment
 from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.local_copy import LocalCopy
 from failover.store.opening import (
@@ -27,7 +26,7 @@ from failover.store.opening import (
 )
 from failover.store.reader import open_reader
 from failover.store.schema import APPLICATION_ID, COPY_STATE_KEY, FILE_NAME
-from failover.store.segments import segment_after, select_lines, unpacked
+from failover.store.segments import segment_after, select_lines, text_of_segment, unpacked
 
 LINES_A_TRANSACTION = 1000
 Head = tuple[int, str]

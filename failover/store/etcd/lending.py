@@ -5,34 +5,16 @@ the next entries up to M. The borrower verifies them against its hash chain, and
 """
 
 import asyncio
-import base64
-import json
-import sqlite3
 from functools import partial
 
-from failover.model.errors import StoreDoubt, StoreUnavailable
+from failover.model.errors import StoreUnavailable
 from failover.store.etcd.keyspace import READING_S, Keyspace, numbered
 from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.local_copy import LocalCopy
-from failover.store.segments import Segment, packed, segment_after, stretch_after, unpacked
+from failover.store.segments import Segment, next_segment, segment_in, text_of_segment, unpacked
 
 LOOK_EVERY_S, ASK_EVERY_S, PATIENCE_S = 0.05, 1.0, 15.0
 ASKED = b"?"
-
-
-def text_of_segment(segment: Segment) -> str:
-    data = base64.b64encode(segment.data).decode()
-    return json.dumps([segment.first, segment.last, segment.previous_hash, segment.hash, data])
-
-
-def _segment_in(text: str) -> Segment:
-    try:
-        first, last, previous_hash, digest, data = json.loads(text)
-        return Segment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
-    except (ValueError, TypeError):
-        raise StoreDoubt(
-            "a segment of the journal in etcd was not written by this release of failover"
-        ) from None
 
 
 async def borrow(keys: Keyspace, copy: LocalCopy, until: int) -> None:
@@ -56,7 +38,7 @@ async def _await_segment(keys: Keyspace, head: int, until: int) -> tuple[Segment
         reading = get(numbered(keys.segments, head + 1), end_of(keys.segments), limit=1)
         outcome = await keys.client.txn([reading], call_s=READING_S)
         for found in outcome.responses[0].ranged.kvs:
-            if (segment := _segment_in(await keys.text_of(found, outcome.header.revision))).first <= head + 1:
+            if (segment := segment_in(await keys.text_of(found, outcome.header.revision))).first <= head + 1:
                 return segment, asked_at is not None
         if asked_at is None or loop.time() - asked_at >= ASK_EVERY_S:
             asked_at = loop.time()
@@ -77,17 +59,10 @@ async def lend(keys: Keyspace, copy: LocalCopy) -> bool:
     ]
     for key in requests:
         if (
-            segment := await copy.run(partial(_next_segment, after=int(key.removeprefix(keys.wanted))))
+            segment := await copy.run(partial(next_segment, after=int(key.removeprefix(keys.wanted))))
         ) is not None:
             _, operations = await keys.writing(
                 numbered(keys.segments, segment.last), text_of_segment(segment)
             )
             await keys.client.txn([*operations, delete(key)], guards=[holds(key, ASKED)])
     return bool(requests)
-
-
-def _next_segment(connection: sqlite3.Connection, after: int) -> Segment | None:
-    if (segment := segment_after(connection, after)) is not None:
-        unpacked(segment)  # a damaged copy leaves the answer to another controller
-        return segment
-    return packed(lines) if (lines := stretch_after(connection, after)) else None

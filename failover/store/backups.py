@@ -1,0 +1,112 @@
+"""Takes a backup over the network: a controller hands out its documents and its segments, and the client verifies and stores them."""
+
+import sqlite3
+import tempfile
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
+
+from failover.execution.runs.hash_chain import genesis, verify
+from failover.model.errors import StoreDoubt, StoreUnavailable, UsageError
+from failover.store import segments
+from failover.store.backends import backend_of
+from failover.store.opening import (
+    connect,
+    create_if_missing,
+    insert_lines,
+    install_id_of,
+    sync_directory,
+    transaction,
+    translated,
+)
+from failover.store.schema import FILE_NAME
+from failover.store.segments import Segment, keep_segment, one_moment, unpacked
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Contents:
+    """A store without its journal, at the moment when that ended with the entry `head`. `epoch`: the highest one."""
+
+    install_id: str
+    head: int
+    hash: str
+    epoch: int
+    documents: Mapping[str, str]
+
+
+def contents_of(connection: sqlite3.Connection) -> Contents:
+    with one_moment(connection):
+        last = connection.execute(
+            "SELECT sequence, hash, epoch FROM journal ORDER BY sequence DESC LIMIT 1"
+        ).fetchone()
+        head, digest, epoch = last or (0, "", 0)
+        return Contents(
+            install_id=install_id_of(connection),
+            head=head,
+            hash=digest,
+            epoch=max(epoch, connection.execute("SELECT max(epoch) FROM leadership").fetchone()[0] or 0),
+            documents=dict(connection.execute("SELECT key, value FROM documents")),
+        )
+
+
+def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
+    """Reads either kind of store beside its controller. It blocks. Raises StoreError."""
+    if (backend := backend_of(state)) is None:
+        raise StoreUnavailable(f"{state} has no store")
+    try:
+        with closing(
+            sqlite3.connect(f"{(state / backend.marker).absolute().as_uri()}?mode=ro", uri=True)
+        ) as connection:
+            return read(connection)
+    except sqlite3.Error as error:
+        raise translated(error, state / backend.marker) from None
+
+
+def write_backup(target: Path, contents: Contents, segment_after: Callable[[int], Segment | None]) -> None:
+    """The directory gets a whole store that nobody leads, or none. Raises UsageError, StoreError."""
+    if not contents.install_id:
+        raise StoreUnavailable("the controller has not got its copy from etcd yet")
+    try:
+        if backend_of(target):
+            raise UsageError(f"{target} has a store already: name a new directory")
+        target.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=target, prefix=".backup-") as folder:
+            create_if_missing(draft := Path(folder) / FILE_NAME)
+            with closing(connect(draft, 3000)) as store, transaction(store):
+                store.execute("UPDATE meta SET value = ? WHERE key = 'install_id'", (contents.install_id,))
+                store.execute(
+                    "INSERT INTO leadership VALUES (1, ?, 'nobody', '', 0, '', 0, 0, 1)", (contents.epoch,)
+                )
+                store.executemany("INSERT INTO documents VALUES (?, 1, ?)", contents.documents.items())
+                _write_journal(store, contents, segment_after)
+            draft.rename(target / FILE_NAME)
+        sync_directory(target)
+    except sqlite3.Error as error:
+        raise translated(error, target / FILE_NAME) from None
+    except OSError as error:
+        raise StoreUnavailable(f"{target} cannot be written: {error.strerror}") from None
+
+
+def _write_journal(
+    store: sqlite3.Connection, contents: Contents, segment_after: Callable[[int], Segment | None]
+) -> None:
+    last, digest = 0, genesis(contents.install_id)
+    while last < contents.head:
+        segment = segment_after(last)
+        lines = [one for one in unpacked(segment) if last < one.sequence <= contents.head] if segment else []
+        if segment is None or not lines:
+            raise StoreDoubt(f"the controller no longer has journal entry {last + 1}")
+        if fault := verify(lines, first_previous=digest, first_sequence=last + 1):
+            raise StoreDoubt(f"the controller's journal is damaged: {fault.sentence}")
+        is_old = segment.last <= contents.head - segments.RECENT_ENTRIES
+        if is_old and segment.first == segments.sealed_end(store)[0] + 1:
+            keep_segment(store, segment, {one.run for one in unpacked(segment)} - {""})
+        else:
+            insert_lines(store, lines)
+        last, digest = lines[-1].sequence, lines[-1].hash
+    if last and digest != contents.hash:
+        raise StoreDoubt("the controller's store was replaced during the backup")
