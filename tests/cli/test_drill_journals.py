@@ -33,8 +33,11 @@ class Journal:
     def reader(self, *, patient: bool = False) -> Iterator["Journal"]:
         yield self
 
-    def entries(self, *, after: int = 0, run: str | None = None) -> list[Row]:
-        return [one for one in self.rows if one["sequence"] > after and run in (None, one["run"])]
+    def entries(self, *, after: int = 0, run: str | None = None, limit: int = 10_000) -> list[Row]:
+        return [one for one in self.rows if one["sequence"] > after and run in (None, one["run"])][:limit]
+
+    def head(self) -> tuple[int, str]:
+        return len(self.rows), ""
 
     def leader(self) -> None:
         if self.interrupted:

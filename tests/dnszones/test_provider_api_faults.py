@@ -488,9 +488,9 @@ async def test_a_failover_reads_with_what_is_kept_for_it_and_looking_waits() -> 
     assert not is_urgent()
 
 
-def test_credentials_that_end_are_told_two_weeks_before() -> None:
+def test_credentials_that_end_are_told_sixty_days_before() -> None:
     today = date(2026, 6, 1)
     assert expiry("", today) == ()
-    assert expiry("2026-06-16", today) == ()
-    assert expiry("2026-06-15", today) == ("the credentials expire on 2026-06-15",)
+    assert expiry("2026-08-01", today) == ()
+    assert expiry("2026-07-31", today) == ("the credentials expire on 2026-07-31",)
     assert expiry("2026-05-31", today) == ("the credentials expired on 2026-05-31",)

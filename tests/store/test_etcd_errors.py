@@ -73,6 +73,7 @@ async def test_grpcs_text_is_logged_once_while_the_trouble_lasts() -> None:
 
     context: Any = SimpleNamespace(
         ports=SimpleNamespace(clock=SimpleNamespace(sleep=sleep)),
+        store_space=SimpleNamespace(),
         emit_event=lambda name, _sentence, error: logged.append((name, error)),
     )
     with pytest.raises(EOFError):
