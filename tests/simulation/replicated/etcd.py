@@ -90,7 +90,7 @@ class SimulatedClient(Client):
         self._etcd, self._region = etcd, region
         members = (region, *(one for one in REGIONS if one != region))
         self.address, self._current, self._closed = EtcdAddress(endpoints=members, prefix="sim"), 0, False
-        self._names, self._channels = {}, list(members)
+        self._names, self._channels, self._files = {}, list(members), ()
 
     async def _ask(
         self, number: int, method: str, request: bytes, call_s: float, metadata: Any = None
