@@ -21,7 +21,7 @@ from failover.model.errors import StoreDoubt
 from failover.store.schema import SCHEMA_VERSION, migrate, version_of
 
 RECENT_ENTRIES = 5000
-"""So many entries stay unsealed."""
+"""The number of latest entries that are never compressed."""
 SEGMENT_ENTRIES, SEGMENT_BYTES = 2000, 4 << 20
 PRESET = 2
 """Of LZMA: a dictionary of 2 MiB, which spans about a dozen deploys."""

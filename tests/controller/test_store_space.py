@@ -1,14 +1,21 @@
 """A store that fills warns, pages, and refuses what could use up the space of an evacuation."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
+from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.peers import Note
+from failover.controller.state.caller import Caller
+from failover.controller.stored_policy import StoredPolicySource
 from failover.lab.virtual import run_virtual
+from failover.model import api
+from failover.model.codec import to_plain
 from failover.model.errors import Refused
 from failover.model.store_member import StoreMember
 from failover.model.store_space import Fullness, Space, quota_space
+from failover.telemetry import MetricsSink
 from tests.controller.test_drills import drilled, say
 from tests.controller.test_intended_state import told
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
@@ -105,6 +112,41 @@ def test_etcd_may_drop_what_two_have_sealed_once_all_read_segments(
             )
             peers._read(note.holder, note)
         assert peers.sealed_by_two() == until
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_push_is_refused() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        context = fleet.controller.context
+        context.store_space.own = filled(96)
+        commands = PolicyCommands(context, Mock(spec=StoredPolicySource))
+        with pytest.raises(Refused, match="store-full"):
+            await commands.push(api.Pushing(bundle={}, base=0), Caller(actor="ada"))
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_the_gauges_follow_the_volume_and_the_quota_and_a_full_quota_pages(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def story() -> None:
+        fleet, metrics = await a_healthy_fleet(), MetricsSink()
+        controller = fleet.controller
+        controller.context.store_space.others = {"west": filled(75)}
+        member = to_plain(StoreMember(address="a:1", name="etcd/a", used_bytes=91, quota_bytes=100))
+        monkeypatch.setattr(
+            controller.conditions, "_status", lambda: controller.status() | {"members": [member]}
+        )
+        monkeypatch.setattr(controller.ports, "telemetry", metrics)
+        controller.conditions.fresh_status()
+        value = metrics.registry.get_sample_value
+        assert value("failover_store_volume_used_ratio", {"controller": "west"}) == 0.75
+        assert value("failover_store_quota_used_ratio", {"member": "etcd/a"}) == 0.91
+        assert value("failover_condition", {"code": "quota-fills", "subject": "", "severity": "page"}) == 1
         await fleet.stop()
 
     run_virtual(story())

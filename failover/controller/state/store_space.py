@@ -1,4 +1,4 @@
-"""What this controller knows about the space of the store, and the refusal that keeps a reserve for evacuations."""
+"""Holds the usage of the controllers' volumes and of etcd's quota. Refuses deploys, pushes and drills from 95 % on."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
