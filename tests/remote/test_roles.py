@@ -2,13 +2,14 @@
 
 import json
 import socket
+import sys
 import time
 from base64 import b64encode
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
-from threading import Event
+from subprocess import PIPE, Popen
 from types import SimpleNamespace
 from typing import Any
 
@@ -25,6 +26,7 @@ from failover.web.server import vantage_app
 from failover.web.user_api import UserApi
 from tests.dashboard.test_server import ask as ask_page
 from tests.dashboard.test_server import serving
+from tests.remote import flood
 from tests.remote.laptops import Laptop, ask, connection_to, token_in
 from tests.support.shop import Shop
 
@@ -197,7 +199,7 @@ def test_a_long_reason_is_refused_by_command_and_controller(shop: Shop, tmp_path
 
 
 def test_a_flood_of_wrong_tokens_keeps_no_user_and_no_vantage_out(shop: Shop) -> None:
-    ended, log = Event(), shop.lab.folder / "controller.log"
+    log = shop.lab.folder / "controller.log"
     before, began = len(log.read_text().splitlines()), time.monotonic()
     reports: dict[str, set[str]] = {}
 
@@ -208,23 +210,13 @@ def test_a_flood_of_wrong_tokens_keeps_no_user_and_no_vantage_out(shop: Shop) ->
             reports.setdefault(one["name"], set()).add(one["seen_at"][:19])
         return all(len(seconds) > 4 for seconds in reports.values())
 
-    def flood() -> None:
-        connection = connection_to(shop)
-        connection.source_address = ("127.0.3.1", 0)
-        while not ended.is_set():
-            with suppress(OSError), closing(connection):
-                connection.request("GET", api.STATUS.path, headers={"Authorization": "Bearer wrong"})
-                connection.getresponse().read()
-            time.sleep(0.05)
-
-    with ThreadPoolExecutor(100) as pool:
-        for _ in range(100):
-            pool.submit(flood)
-        try:
-            shop.until(every_vantage_reports_again_and_again, 60)
-        finally:
-            ended.set()
-    refusals = [line for line in log.read_text().splitlines()[before:] if "127.0.3.1" in line]
+    assert shop.lab.certificates is not None
+    target = (str(shop.lab.lab.listen_port), str(shop.lab.certificates.authority))
+    with Popen([sys.executable, flood.__file__, *target], stdin=PIPE, stdout=PIPE, text=True) as flooding:
+        assert flooding.stdout is not None
+        assert flooding.stdout.readline() == "flooding\n"
+        shop.until(every_vantage_reports_again_and_again, 60)
+    refusals = [line for line in log.read_text().splitlines()[before:] if flood.ADDRESS in line]
     assert 0 < len(refusals) <= (FREE + 2) * (2 + (time.monotonic() - began) // WINDOW_S)
 
 
