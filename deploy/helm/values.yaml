@@ -52,6 +52,12 @@ service:
 listenAddress: 0.0.0.0       # "[::]" in a cluster with IPv6 only
 storageClass: ""             # by default the cluster's
 newStorageClass: {}          # creates that class: provisioner, parameters, allowedTopologies
+backups:                     # of the store, onto a volume of their own beside each controller
+  schedule: ""               # of a CronJob, in UTC, such as "0 3 * * *"
+  keep: 7
+  storage: 8Gi
+  storageClass: ""           # by default that of the store
+  resources: {requests: {cpu: 50m, memory: 128Mi}}
 logFormat: json
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []

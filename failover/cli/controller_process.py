@@ -21,7 +21,7 @@ from failover.controller.decisions.attaching import WayBack
 from failover.controller.notifications.stored_outbox import OUTBOX_KEY, with_new_pages
 from failover.controller.policy_watcher import PolicySource
 from failover.controller.stored_policy import StoredPolicySource
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.model.policy import Policy
 from failover.policy.endpoints import url_problem
 from failover.store.address import EtcdAddress, noted_address
@@ -48,6 +48,7 @@ class Surroundings:
     vantage: str
     dashboard_url: str
     member_certificate: Path | None
+    authority: Path | None
     installed: bool
     store: EtcdAddress | None = None
     certificate: Path | None = None
@@ -67,6 +68,7 @@ def run_controller(
     seed_token: Path | None = None,
     dashboard_url: str = "",
     member_certificate: Path | None = None,
+    authority: Path | None = None,
 ) -> None:
     """Until SIGTERM or Ctrl-C."""
     host, port = listen_address(listen) if listen else ("", 0)
@@ -83,6 +85,7 @@ def run_controller(
         vantage=vantage,
         dashboard_url=dashboard_url.rstrip("/"),
         member_certificate=member_certificate,
+        authority=authority,
         installed=seed_token is not None,
         store=store,
         certificate=certificate if served else None,
@@ -256,7 +259,7 @@ class ControllerProcess:
 
 
 def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]:
-    """Of the member of etcd, of etcd's CA, and of the controller's client certificate unless its listener serves the same."""
+    """Of the member of etcd, of the CA, and of the controller's client certificate unless its listener serves the same."""
     store = around.store
     client = Path(store.certificate) if store and store.certificate else None
     served = around.certificate.absolute() if around.certificate else None
@@ -265,7 +268,7 @@ def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]
         ("etcd's client", client if client != served else None, "Write a new one to the same files."),
         (
             CA,
-            Path(store.ca) if store and store.ca else None,
+            Path(store.ca) if store and store.ca else around.authority,
             "Add a new CA to that file, then renew all certificates with it.",
         ),
     )

@@ -17,6 +17,8 @@ from failover.status.document import Controller
 from failover.status.of_controllers import name_of
 
 Row = dict[str, Any]
+NO_TARGET = "can be no target: "
+"""Marks a row about a cluster's verdict or room, and not about the access to it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -17,11 +17,12 @@ from failover.cli.run_plan import confirm
 from failover.controller.clock import SystemClock
 from failover.controller.state.operator_state import PEOPLE_KEY, People
 from failover.model import api
-from failover.model.errors import UsageError
+from failover.model.errors import StoreDoubt, UsageError
 from failover.model.store_member import StoreMember
 from failover.store.address import noted_address, parse_address
 from failover.store.backends import ETCD, backend_of
 from failover.store.errors import NoStore
+from failover.store.schema import FILE_NAME
 
 ACTS_WITHIN_S = 60.0
 ATTACHED_WITHIN_S = 300.0
@@ -43,7 +44,7 @@ def copy(source: str, target: str, *files: Path | None) -> None:
         elif "://" in target:
             head = asyncio.run(to_etcd(Path(source), parse_address(target, *files), SystemClock()))
         else:
-            head = back_up(Path(source), Path(target), **{PEOPLE_KEY: _in_doubt})
+            head = back_up(Path(source), Path(target), **{PEOPLE_KEY: in_doubt})
     except UsageError as error:
         raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
     except NoStore as error:
@@ -53,13 +54,47 @@ def copy(source: str, target: str, *files: Path | None) -> None:
     )
 
 
-def backup(place: Place, target: Path) -> None:
-    """From a controller over the network, or else from the state directory. Raises Stop, StoreError."""
+def backup(place: Place, target: Path, keep: int | None) -> None:
+    """With `keep`, `target` is a folder of backups. Older ones go only once the new one is verified. Raises Stop, StoreError."""
+    from failover.store.backups import keep_newest, new_name
+
+    directory = target if keep is None else target / new_name()
+    try:
+        head = (
+            _backup_from_here(place, directory)
+            if place.remote is None
+            else _backup_from_afar(place, directory)
+        )
+    except UsageError as error:
+        raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
+    except NoStore as error:
+        raise Stop(exit_codes.ERROR, str(error)) from None
+    render.line(f"{directory} has the backup: its journal is verified, and ends at entry {head}")
+    try:
+        for older in keep_newest(target, keep) if keep else ():
+            render.line(f"{older} is deleted")
+    except OSError as error:
+        raise Stop(exit_codes.PARTIAL, f"{error.filename} cannot be deleted: {error.strerror}") from None
+
+
+def _backup_from_here(place: Place, target: Path) -> int:
+    from failover.store.backups import verified_head
+    from failover.store.moving import back_up
+
+    back_up(place.state, target, **{PEOPLE_KEY: in_doubt})
+    try:
+        return verified_head(target)
+    except StoreDoubt:
+        for file in target.glob(f"{FILE_NAME}*"):  # it must not count as a backup
+            file.unlink()
+        raise
+
+
+def _backup_from_afar(place: Place, target: Path) -> int:
     from failover.store.backups import Contents, write_backup
     from failover.store.segments import Segment, segment_in
 
-    if place.remote is None:
-        return copy(str(place.state), str(target))
+    assert place.remote is not None
     remote = remote_of(place.remote)
 
     def segment_after(after: int) -> Segment | None:
@@ -67,7 +102,7 @@ def backup(place: Place, target: Path) -> None:
         return segment_in(text) if text else None
 
     found = remote.call(api.BACKUP, api.Nothing())
-    documents = found["documents"] | {PEOPLE_KEY: _in_doubt(found["documents"].get(PEOPLE_KEY, ""))}
+    documents = found["documents"] | {PEOPLE_KEY: in_doubt(found["documents"].get(PEOPLE_KEY, ""))}
     contents = Contents(
         install_id=found["install_id"],
         head=found["head"],
@@ -75,14 +110,11 @@ def backup(place: Place, target: Path) -> None:
         epoch=found["epoch"],
         documents=documents,
     )
-    try:
-        write_backup(target, contents, segment_after)
-    except UsageError as error:
-        raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
-    return render.line(f"{target} has the backup: its journal is verified, and ends at entry {contents.head}")
+    write_backup(target, contents, segment_after)
+    return contents.head
 
 
-def _in_doubt(stored: str) -> str:
+def in_doubt(stored: str) -> str:
     """Sets the doubt in a backup's operator state, so that a controller which starts from it waits for `failover resume` (I28)."""
     people = People.from_json(stored) if stored else People()
     doubt = (

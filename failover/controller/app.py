@@ -44,8 +44,8 @@ from failover.controller.status.outlook import Outlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.unserved import Unserved
 from failover.controller.store_upkeep import StoreOnDisk, StoreUpkeep
-from failover.controller.watches.blind_causes import Cause
 from failover.controller.watches.blindness import BlindnessWatch
+from failover.controller.watches.cause import Cause
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch
 from failover.controller.watches.journal_heads import JournalHeadWatch
 from failover.controller.watches.object_watch import ObjectWatch

@@ -43,7 +43,7 @@ from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.service import ServiceRows
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.health import initial_state
 from failover.model import api
 from failover.model.ids import ZoneName

@@ -12,7 +12,7 @@ from functools import partial
 from failover.controller.state.context import Context
 from failover.controller.state.databases import NOT_ASKED
 from failover.controller.state.observed import NEVER, workloads_at, zone_names
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.model.errors import TargetError
 from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZONE, Lack, Target
 from failover.model.ids import ClusterName, ZoneName
@@ -85,15 +85,17 @@ class Fitness:
             for target in targets
             if (why := unread.get(target) or refused.get(target, ""))
         ]
-        found += [
-            (target, why, True) for target, why in (*self._databases(targets, unread), *self._certificates())
-        ]
+        ending = list(self._certificates())
+        found += [(target, why, True) for target, why in self._databases(targets, unread)]
+        found += [(target, why, True) for target, why, _ in ending]
+        urgent = {target for target, _, pages in ending if pages}
         self.lacks = tuple(
             Lack(
                 kind=kind,
                 name=name,
                 sentence=one_line(without_name(why, name), SENTENCE_MAX) if number < SENTENCES_MAX else "",
                 plain=plain,
+                pages=(kind, name) in urgent,
             )
             for number, ((kind, name), why, plain) in enumerate(found)
         )
@@ -148,17 +150,17 @@ class Fitness:
                     yield (DATABASE, database.name), f"its member at {member.cluster} cannot be asked: {why}"
                     break
 
-    def _certificates(self) -> Iterator[tuple[Target, str]]:
-        """Credentials that work now, and soon will not."""
+    def _certificates(self) -> Iterator[tuple[Target, str, bool]]:
+        """Credentials that work now, and soon will not. The last item says whether that pages."""
         context = self._context
         for cause in self._listener_causes(context.now().wall):
             if cause.code == "certificate":
-                yield (CERTIFICATE, cause.subject), cause.sentence
+                yield (CERTIFICATE, cause.subject), cause.sentence, cause.pages
         for name, why in context.ports.unreadable_keys.items():
             if name not in context.observed.zone_errors:
-                yield (CERTIFICATE, name), f"the key of zone {name} would not outlast a restart: {why}"
+                yield (CERTIFICATE, name), f"the key of zone {name} would not outlast a restart: {why}", False
         for one in context.ports.access_warnings:
-            yield (CERTIFICATE, one.cluster), one.sentence
+            yield (CERTIFICATE, one.cluster), one.sentence, one.page
 
     def _start_checks(self, ready: Collection[Target]) -> None:
         """Clusters that do not answer may hold up other clusters, but no zone or notifier."""

@@ -1,4 +1,4 @@
-"""Makes the token of failover's account in a cluster, and replaces one that the cluster refuses."""
+"""Makes the token of failover's account in a cluster, replaces one that the cluster refuses, and revokes all."""
 
 import asyncio
 import base64
@@ -8,7 +8,7 @@ from typing import Any
 from failover.kube.connection.config import ClusterConfig, token_claims
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
-from failover.kube.owner import ACCOUNT_PATH, TOKEN, TOKEN_SECRET, OwnedCluster
+from failover.kube.owner import ACCOUNT_PATH, FLEET_MARK, TOKEN, TOKEN_SECRET, OwnedCluster
 from failover.kube.rbac import ACCOUNT
 from failover.model.errors import LocalFault, TargetError
 
@@ -33,6 +33,21 @@ async def make_token(cluster: OwnedCluster, lasting_s: int | None) -> str:
             sentence = "it refuses even a new token of the account: something in front of its API server may not take them"
             raise LocalFault(sentence, target=cluster.config.name)
     return token
+
+
+async def renew_account(cluster: OwnedCluster, fleet: str) -> None:
+    """Creates our account anew, which revokes all of its tokens. Its rights stay, because they name it. Raises TargetError.
+
+    A new Secret alone would not do: under the same name, Kubernetes signs the same token again.
+    """
+    before = (await cluster.read(ACCOUNT_PATH) or {}).get("metadata", {})
+    kept = {key: before[key] for key in ("labels", "annotations") if key in before}
+    metadata = {"name": ACCOUNT, "namespace": FENCE_NAMESPACE, "annotations": {FLEET_MARK: fleet}, **kept}
+    account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}
+    await cluster.apply(account)  # fails for a person who could delete it, and not create it
+    await cluster.delete(ACCOUNT_PATH)
+    await cluster.apply(account)
+    await cluster.delete(SECRET_PATH)
 
 
 async def _token_of_secret(cluster: OwnedCluster) -> str:
@@ -66,6 +81,10 @@ async def is_refused(cluster: OwnedCluster, token: str) -> bool:
         secret = await cluster.read(SECRET_PATH)
         if secret is not None and _token_in(secret) != token:
             return True
+    return await is_answered_with_401(cluster, token)
+
+
+async def is_answered_with_401(cluster: OwnedCluster, token: str) -> bool:
     transport = Transport(_with_token(cluster.config, token), cluster.clock)
     try:
         await transport.get("/api")

@@ -3,6 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from failover.model.codec import later
+
 ZONE, CLUSTER, NOTIFIER, CERTIFICATE = "zone", "cluster", "notifier", "certificate"
 DATABASE = "database"
 PROOF = "proof"
@@ -17,12 +19,14 @@ class Lack:
     """One thing that a controller cannot use. `kind` is a text, so that a later release can add one.
 
     `plain`: it shows without a test of rights, as a failed reading does. The acting controller has other conditions for these.
+    `pages`: a certificate or credential that ends so soon that it needs a person now.
     """
 
     kind: str
     name: str
     sentence: str
     plain: bool
+    pages: bool = later(False)
 
     @property
     def target(self) -> Target:

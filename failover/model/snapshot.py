@@ -70,12 +70,15 @@ class OtherVersion:
     """Objects of an application that a cluster got in another version than the intended one.
 
     `unproven`: they are those of a deploy that did not succeed. `unknown`: Secrets among them whose intended value neither the
-    files nor any cluster has.
+    files nor any cluster has. `newer`: they were deployed after the backup from which the store comes, so they must stay.
+    `in_manifests`: the present manifests have that newer version.
     """
 
     objects: tuple[ObjectRef, ...]
     unproven: bool = False
     unknown: tuple[ObjectRef, ...] = ()
+    newer: bool = False
+    in_manifests: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

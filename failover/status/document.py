@@ -36,6 +36,7 @@ class Lack(TypedDict):
     name: str
     sentence: str
     plain: bool
+    pages: NotRequired[bool]
 
 
 class Controller(TypedDict):

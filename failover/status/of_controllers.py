@@ -1,10 +1,10 @@
 """Conditions of controllers that could not act: each lacks a zone, a cluster, a database, a notifier or a certificate."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from failover.model.fitness import CLUSTER, DATABASE, NOTIFIER, ZONE
 from failover.model.text import capitalised, some
-from failover.status.condition import Condition
+from failover.status.condition import DEFAULT, Condition, Severity
 from failover.status.document import Controller, Lack, Status
 
 USED = (ZONE, CLUSTER, DATABASE, NOTIFIER)
@@ -21,14 +21,14 @@ def of_fitness(status: Status) -> Iterator[Condition]:
     """
     living = [one for one in status.get("controllers", ()) if one["state"] != "silent"]
     told = {
-        _target(lack)
+        _target(lack): lack.get("pages", False)
         for one in living
         if one["state"] == "acts"
         for lack in one.get("lacks", ())
         if lack["plain"]
     }
     lacking = {
-        name_of(one): [lack for lack in one.get("lacks", ()) if _target(lack) not in told] for one in living
+        name_of(one): [lack for lack in one.get("lacks", ()) if not _is_told(lack, told)] for one in living
     }
     everywhere = [
         lack
@@ -40,6 +40,11 @@ def of_fitness(status: Status) -> Iterator[Condition]:
     for name, lacks in lacking.items():
         if own := [one for one in lacks if one not in everywhere]:
             yield _condition(name, f"controller {name} cannot use", own)
+
+
+def _is_told(lack: Lack, told: Mapping[tuple[str, str], bool]) -> bool:
+    """A warning about the acting controller's certificate does not stand for one of a standby that pages."""
+    return _target(lack) in told and told[_target(lack)] >= lack.get("pages", False)
 
 
 def standby_problems(status: Status) -> Iterator[str]:
@@ -63,7 +68,8 @@ def _target(lack: Lack) -> tuple[str, str]:
 
 def _condition(subject: str, cannot_use: str, lacks: Sequence[Lack]) -> Condition:
     unusable = [one for one in lacks if one["kind"] in USED]
-    others = [f"controller {subject}: {one['sentence']}" for one in lacks if one["kind"] not in USED]
+    urgent_first = sorted(lacks, key=lambda one: not one.get("pages"))
+    others = [f"controller {subject}: {one['sentence']}" for one in urgent_first if one["kind"] not in USED]
     summary = f"{cannot_use} {some((' '.join(_target(one)) for one in unusable), 3)}" if unusable else ""
     sentences = [*([f"{summary}: {unusable[0]['sentence']}"] if unusable else []), *others[:2]]
     return Condition.of(
@@ -72,4 +78,5 @@ def _condition(subject: str, cannot_use: str, lacks: Sequence[Lack]) -> Conditio
         sentence=" ".join(f"{capitalised(one.rstrip('.: '))}." for one in sentences),
         commands=("failover validate --live",) if unusable else (),
         summary=summary or others[0],
+        severity=Severity.PAGE if urgent_first[0].get("pages") else DEFAULT,
     )

@@ -1,15 +1,19 @@
-"""Takes a backup over the network: a controller hands out its documents and its segments, and the client verifies and stores them."""
+"""Names, verifies and thins out backups, and takes one over the network: a controller hands out its documents and its segments."""
 
+import re
+import shutil
 import sqlite3
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TypeVar
 
 from failover.execution.runs.hash_chain import genesis, verify
 from failover.model.errors import StoreDoubt, StoreUnavailable, UsageError
+from failover.model.text import one_line
 from failover.store import segments
 from failover.store.backends import backend_of
 from failover.store.opening import (
@@ -17,6 +21,7 @@ from failover.store.opening import (
     create_if_missing,
     insert_lines,
     install_id_of,
+    refuse_newer,
     sync_directory,
     transaction,
     translated,
@@ -25,6 +30,43 @@ from failover.store.schema import FILE_NAME
 from failover.store.segments import Segment, keep_segment, one_moment, unpacked
 
 T = TypeVar("T")
+NAME = re.compile(r"\d{8}T\d{6}Z(-.+)?")
+PAGE = 500
+
+
+def new_name() -> str:
+    """For a backup that is taken now, such as 20270131T030000Z. Names sort by age."""
+    return f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
+
+
+def backups_in(folder: Path) -> list[Path]:
+    """The backups that `new_name` has named, oldest first."""
+    return sorted(one.parent for one in folder.glob(f"*/{FILE_NAME}") if NAME.fullmatch(one.parent.name))
+
+
+def keep_newest(folder: Path, count: int) -> list[Path]:
+    """Deletes the older backups, and returns them. Raises OSError."""
+    older = backups_in(folder)[:-count]
+    for one in older:
+        shutil.rmtree(one)
+    return older
+
+
+def verified_head(directory: Path) -> int:
+    """Checks the file and its whole hash chain, and returns the number of the last entry. Raises StoreError."""
+
+    def check(store: sqlite3.Connection) -> int:
+        refuse_newer(store, directory)
+        if (found := store.execute("PRAGMA quick_check(1)").fetchone()[0]) != "ok":
+            raise StoreDoubt(f"its file is damaged: {one_line(found)}")
+        head, digest = 0, genesis(install_id_of(store))
+        while lines := segments.select_lines(store, head, None, PAGE):
+            if fault := verify(lines, first_previous=digest, first_sequence=head + 1):
+                raise StoreDoubt(f"its journal is damaged: {fault.sentence}")
+            head, digest = lines[-1].sequence, lines[-1].hash
+        return head
+
+    return read_from(directory, check)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

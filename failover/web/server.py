@@ -14,7 +14,7 @@ from aiohttp import web
 from prometheus_client import CollectorRegistry
 from prometheus_client.aiohttp import make_aiohttp_handler
 
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.model.api import ROUTES
 from failover.model.codec import DecodeError, to_plain
 from failover.model.errors import FailoverError, Refused, UsageError

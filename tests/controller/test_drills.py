@@ -286,6 +286,31 @@ def test_a_drill_that_is_due_waits_for_a_run_within_its_window(run_ends: bool, o
     play(story, drilled(cron="2,22 * * * *"))
 
 
+def test_the_next_leader_takes_over_the_wait_of_a_drill() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        assert fleet.controller is not None
+        calendar = asyncio.ensure_future(fleet.controller.calendar.run())
+        fleet.clusters[NORTH].ready_s = fleet.clusters[SOUTH].ready_s = 200.0
+        await fleet.ask("start", "drain", "west", applications=["shop"])
+        await fleet.until(
+            lambda: any(" drill.waits " in line for line in fleet.log.lines), seconds=130, step=0.5
+        )
+        calendar.cancel()
+        await fleet.crash()
+        fleet.clusters[NORTH].ready_s = fleet.clusters[SOUTH].ready_s = 1.0
+        await fleet.start()
+        calendar = asyncio.ensure_future(fleet.controller.calendar.run())
+        await fleet.until(lambda: fleet.runs()[-1].state.final, seconds=200, step=0.5)
+        assert not records(fleet)
+        await fleet.ask("start", "failback", "west", overrides=["not-stable"])
+        await fleet.until(lambda: records(fleet), seconds=3700, step=2)
+        assert (await end(fleet))[0] is DrillOutcome.PASSED
+        assert len(records(fleet)) == 1
+        calendar.cancel()
+
+    play(story, drilled(cron="2 * * * *"))
+
+
 def test_the_calendar_starts_it_and_journals_one_that_nobody_could_start() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         assert fleet.controller is not None

@@ -75,6 +75,7 @@ def obey(rig: Rig, arguments: argparse.Namespace) -> None:
     if arguments.command == "fetch":
         programs.fetch_missing()
         images.built_images()
+        images.earlier_checkout()
     elif arguments.command == "up":
         bring_up(rig, arguments)
     elif arguments.command == "down":

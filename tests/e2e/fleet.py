@@ -44,11 +44,15 @@ class Fleet:
         self._log = rig.laptop.home / "requests.jsonl"
 
     def set_up(self) -> None:
+        self.serve_clients()
+        self._install_failover()
+        self.wait_until_calm()
+
+    def serve_clients(self) -> None:
+        """The fleet before failover comes."""
         self._start_shop()
         self._start_clients()
         self.wait_until_served(time.time(), for_s=2)
-        self._install_failover()
-        self.wait_until_calm()
 
     def status(self) -> Any:
         return self.laptop.read_json("failover status -o json")

@@ -113,7 +113,7 @@ def test_the_class_can_change_until_a_claim_is_bound(volume: str, refused: bool)
         },
     }
     site = site_with(found, printed={"storageClass": "old"}, values={"storageClass": "new"})
-    assert bool(list(storage_obstacles(site))) is refused
+    assert bool(list(storage_obstacles(site, restores=False))) is refused
 
 
 @pytest.mark.usefixtures("renderers")

@@ -195,7 +195,7 @@ def test_a_second_run_changes_nothing_and_names_a_blocked_port(fleet: Installati
     before = fleet.pods(), releases(fleet), revisions(fleet)
     fleet.laptop.write("larger.yaml", "etcd: {storage: 20Gi}")
     shown = fleet.type("failover install --yes --values larger.yaml", exits.ERROR)
-    assert "enlarge the claim data-failover-etcd-0" in shown
+    assert "east: the volume of failover-etcd cannot grow, because its StorageClass standard lacks" in shown
     east.apply(SMALL_LIMITS)
     shown = fleet.type(f"failover install --yes --image {NEXT_IMAGE}", exits.ERROR)
     east.kubectl("-n failover delete limitrange small")
@@ -221,16 +221,6 @@ def test_a_member_gets_a_new_address(fleet: Installation) -> None:
 def test_a_container_is_confined(fleet: Installation) -> None:
     status = fleet.process_status("east", "failover-controller-0", "controller")
     assert re.search(r"Uid:\s+65532\s.*CapEff:\s+0+\n", status, re.S)
-
-
-def test_the_store_is_copied_out_of_a_pod(fleet: Installation) -> None:
-    """The lines are those of docs/installation.md. The current context is east."""
-    inside = "kubectl -n failover exec failover-controller-0 -c controller --"
-    fleet.type(f"{inside} failover store copy /var/lib/failover/state /tmp/backup")
-    fleet.type("kubectl -n failover cp -c controller failover-controller-0:/tmp/backup backup")
-    fleet.type(f"{inside} rm -r /tmp/backup")
-    fleet.type("failover store copy backup restored")
-    assert (fleet.laptop.home / "restored/failover.db").stat().st_size
 
 
 def test_an_upgrade_restarts_the_leader_last(fleet: Installation) -> None:

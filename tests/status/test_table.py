@@ -9,7 +9,7 @@ from functools import cache
 from pathlib import Path
 from string import Formatter
 
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.model.verdict import VerdictKind
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.of_fleet import VERDICT_CODES

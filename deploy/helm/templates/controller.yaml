@@ -53,6 +53,8 @@ spec:
           {{- $more := list }}
           {{- if .Values.etcd.enabled }}
           {{- $more = append $more (dict "name" "FAILOVER_MEMBER_CERT" "value" "/etc/failover/member/tls.crt") }}
+          {{- else }}
+          {{- $more = append $more (dict "name" "FAILOVER_CA_CERT" "value" "/etc/failover/tls/ca.crt") }}
           {{- end }}
           {{- range .Values.controllers }}{{ if and $.Values.dashboard.enabled (eq .name $.Values.cluster) }}
           {{- $port := ternary $.Values.service.nodePorts.dashboard 7480 (eq $.Values.service.type "NodePort") }}

@@ -59,6 +59,16 @@ def install(
     replace: Annotated[
         str, _option("--replace", "CLUSTER", "Its controller and member of etcd are lost for good.")
     ] = "",
+    restore: Annotated[
+        str, _option("--restore", "BACKUP", "Replace the store by a backup: a directory, or CLUSTER:latest.")
+    ] = "",
+    no_backup: Annotated[
+        bool, typer.Option("--no-backup", help="Upgrade or restore without a backup.")
+    ] = False,
+    older_file: Annotated[
+        list[str] | None,
+        _option("--older-file", "NAME", "Deliver this key or kubeconfig, although it was replaced before."),
+    ] = None,
     override: Annotated[
         list[str] | None,
         _option(
@@ -96,6 +106,9 @@ def install(
         renew=renew,
         new_ca=new_ca,
         replace=replace,
+        restore=restore,
+        backup=not no_backup,
+        own_files=tuple(older_file or ()),
         print_to=print_to,
         gitops=gitops,
         timeout_s=timeout,

@@ -1,4 +1,4 @@
-"""The commands by which a fleet begins, and clusters come and go: `init`, `join`, `unjoin`."""
+"""The commands by which a fleet begins, and clusters come and go: `init`, `join`, `rotate-tokens`, `unjoin`."""
 
 from typing import Annotated
 
@@ -102,6 +102,38 @@ def join(
         namespaces=namespaces,
     )
     join_all(local_place(state, policies), context, wanted)
+
+
+@app.command("rotate-tokens", rich_help_panel=SETUP)
+def rotate_tokens(
+    context: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="CONTEXT", help="By default those of all members.", show_default=False),
+    ] = None,
+    override: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--override",
+            metavar="RULE",
+            help="Go ahead in spite of an unanswered loss (outage), or of a run under way (open-run).",
+            show_default=False,
+        ),
+    ] = None,
+    yes: Yes = False,
+    kubeconfig: Kubeconfig = "",
+    state: State = None,
+    policies: Policies = None,
+) -> None:
+    """Revoke the cluster tokens that `join` made, and give the controllers new ones, with your own rights. Shows its plan and asks."""
+    from failover.cli.membership.rotation import rotate_tokens as rotate
+
+    rotate(
+        local_place(state, policies),
+        context or (),
+        own_kubeconfig(kubeconfig),
+        overrides=override or (),
+        yes=yes,
+    )
 
 
 @app.command(rich_help_panel=SETUP)

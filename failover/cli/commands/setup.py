@@ -121,6 +121,13 @@ def run(
             help="PEM certificate of the member of etcd beside it. The status warns before it ends.",
         ),
     ] = None,
+    ca_cert: Annotated[
+        Path | None,
+        typer.Option(
+            "--ca-cert",
+            help="PEM certificate of the CA of --tls-cert, without etcd. The status warns before it ends.",
+        ),
+    ] = None,
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
@@ -153,6 +160,7 @@ def run(
         seed_token=seed_token,
         dashboard_url=dashboard_url,
         member_certificate=member_cert,
+        authority=ca_cert,
     )
 
 

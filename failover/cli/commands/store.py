@@ -14,12 +14,21 @@ def store_backup(
     target: Annotated[
         Path, typer.Argument(metavar="DIR", help="A directory on this machine that holds no store.")
     ],
+    keep: Annotated[
+        int | None,
+        typer.Option(
+            "--keep",
+            metavar="COUNT",
+            min=1,
+            help="Write the backup into a new directory in DIR, named by the time, and keep only the newest COUNT.",
+        ),
+    ] = None,
     state: State = None,
 ) -> None:
     """Take a backup of the store while the controllers run. With a client file it needs an admin of the whole fleet."""
     from failover.cli.store_moves import backup
 
-    backup(place_of(state), target)
+    backup(place_of(state), target, keep)
 
 
 @store_app.command("copy")

@@ -7,7 +7,7 @@ from contextlib import suppress
 from failover.cli import render
 from failover.cli.client.client_file import ClientContext
 from failover.cli.directories import STATE_VARIABLE, Place
-from failover.cli.every_controller import Row, live_problems
+from failover.cli.every_controller import NO_TARGET, Row, live_problems
 from failover.cli.exit_codes import Stop
 from failover.cli.install import access, checks
 from failover.cli.install.options import Installing
@@ -21,8 +21,6 @@ from failover.model.text import without_name
 from failover.policy import load
 from failover.policy.confinement import load_bundle
 from failover.policy.lint.unprobed import unprobed_notes
-
-NO_TARGET = "can be no target: "
 
 
 def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: Collection[str]) -> list[str]:

@@ -1,10 +1,11 @@
 """Brings the kubeconfigs and keys that the policy names to the controllers, as one Secret."""
 
 import base64
+import hashlib
 import json
 import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 from failover.cli import exit_codes
@@ -12,11 +13,14 @@ from failover.cli.exit_codes import Stop
 from failover.cli.install.site import CORE, Site
 from failover.kube.connection.files import Entry, load
 from failover.model.policy import Policy
+from failover.model.text import some
 from failover.policy.confinement import named_files
 from failover.policy.path_lists import files_of
 
 FOLDER = Path("/etc/failover/files")
 BYTES_MAX = 1 << 20
+REPLACED, REPLACED_KEPT = ".replaced", 1000
+"""A key of the Secret: a line with digest and name for each version of a file that was replaced."""
 INLINED = ("certificate-authority", "client-certificate", "client-key")
 
 
@@ -64,6 +68,37 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
     return found
 
 
+def keep_newer(files: dict[str, bytes], controllers: Sequence[Site], insisted: Collection[str]) -> list[str]:
+    """Puts the controllers' version in the place of each file that they have replaced before. Returns a sentence for each.
+
+    Raises Stop if `insisted`, the names from --older-file, has one that the policy lacks.
+    """
+    if unknown := sorted(set(insisted) - files.keys()):
+        raise Stop(
+            exit_codes.USAGE,
+            f"--older-file: the policy names no file {unknown[0]}, only {some(sorted(files))}",
+        )
+    held = [site.secret("files") for site in controllers]
+    replaced = {line for one in held for line in one.get(REPLACED, b"").decode().splitlines()}
+    sentences = []
+    for name in sorted(
+        name for name in files if _line(name, files[name]) in replaced and name not in insisted
+    ):
+        newer = (one[name] for one in held if name in one and _line(name, one[name]) not in replaced)
+        if (data := next(newer, None)) is not None:
+            files[name] = data
+            sentences.append(
+                f"The {name} of this machine is one that the controllers have replaced, so they keep theirs. "
+                f"`--older-file {name}` goes back to it."
+            )
+    return sentences
+
+
+def _line(name: str, data: bytes) -> str:
+    """Line ends and spaces around a key do not make it another one."""
+    return f"{hashlib.sha256(b' '.join(data.split())).hexdigest()} {name}"
+
+
 def _self_contained(path: Path) -> bytes:
     """A kubeconfig without references to other files, and without a person's OIDC tokens. Raises OSError."""
 
@@ -98,7 +133,14 @@ def lacking(site: Site, files: Mapping[str, bytes]) -> list[str]:
 def deliver(site: Site, files: Mapping[str, bytes], *, only: bool = False) -> None:
     """`only`: other files go. A changed annotation makes the kubelet bring a Secret's new content at once."""
     held = site.secret("files")
-    if (wanted := dict(files) if only else held | dict(files)) != held:
+    wanted = dict(files) if only else held | dict(files)
+    before = held.get(REPLACED, b"").decode().splitlines()
+    before += (_line(name, data) for name, data in held.items() if name != REPLACED)
+    present = {_line(name, data) for name, data in wanted.items()}
+    replaced = [line for line in dict.fromkeys(before) if line not in present][-REPLACED_KEPT:]
+    if replaced or REPLACED in wanted:
+        wanted[REPLACED] = "\n".join(replaced).encode()
+    if wanted != held:
         site.write_secret("files", wanted)
         for pod in site.pods("controller"):
             site.send(

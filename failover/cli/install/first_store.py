@@ -1,4 +1,4 @@
-"""Makes the first store, from this machine's own or from nothing, and sends it to controllers that wait for one."""
+"""Makes the first store, from a backup, from this machine's own or from nothing, and sends it to controllers that wait for one."""
 
 import asyncio
 import http.client
@@ -16,7 +16,9 @@ from failover.cli.controller_policy import store_policy
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.site import Site, host_and_port
+from failover.cli.store_moves import in_doubt
 from failover.controller.clock import SystemClock
+from failover.controller.state.operator_state import PEOPLE_KEY
 from failover.controller.stored_policy import revisions_in
 from failover.model.text import one_line
 from failover.policy.confinement import load_bundle
@@ -50,12 +52,14 @@ def waits(site: Site, ca: str, token: str) -> bool:
     return bool(_ask(site, ca, token, "GET", None).get("waiting"))
 
 
-def send(place: Place, fleet: str, site: Site, ca: str, token: str) -> None:
-    """This machine's store is set aside afterwards. Raises Stop, OSError, HTTPException."""
-    own = local_entries(place, fleet) is not None
+def send(place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path | None) -> None:
+    """Without a backup, this machine's store is sent and then set aside. Raises Stop, OSError, HTTPException."""
+    own = backup is None and local_entries(place, fleet) is not None
     with tempfile.TemporaryDirectory(prefix="failover-") as name:
         file = Path(name) / FILE_NAME
-        if own:
+        if backup is not None:
+            back_up(backup, file.parent, **{PEOPLE_KEY: in_doubt})
+        elif own:
             back_up(place.state, file.parent)
         asyncio.run(_add_policy(file.parent, place.policies))
         with closing(sqlite3.connect(file)) as whole:

@@ -15,7 +15,8 @@ def check_overrides(names: Collection[str]) -> None:
     """Raises Stop."""
     if unknown := [one for one in names if one not in (OUTAGE, OPEN_RUN)]:
         raise Stop(
-            exit_codes.USAGE, f"--override: `install` has no rule {unknown[0]}, only {OUTAGE} and {OPEN_RUN}"
+            exit_codes.USAGE,
+            f"--override: this command has no rule {unknown[0]}, only {OUTAGE} and {OPEN_RUN}",
         )
 
 
@@ -52,7 +53,7 @@ def without_cluster(status: Status | None, cluster: str) -> str:
     )
 
 
-def refusal(found: Collection[tuple[str, str]]) -> Stop:
+def refusal(found: Collection[tuple[str, str]], effect: str = "This would restart a controller") -> Stop:
     flags = " ".join(f"--override {rule}" for rule in dict.fromkeys(rule for rule, _ in found))
-    last = f"This would restart a controller, which delays a failover. Nothing was changed. `{flags}` goes ahead."
+    last = f"{effect}, which delays a failover. Nothing was changed. `{flags}` goes ahead."
     return Stop(exit_codes.REFUSED, "\n".join((*(f"{rule}: {sentence}" for rule, sentence in found), last)))

@@ -1,13 +1,11 @@
 """`failover install`: its plan, and its steps in their order."""
 
 import http.client
-import json
+import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-
-import yaml
 
 from failover.cli import exit_codes, render
 from failover.cli.client.client_file import ClientContext
@@ -25,18 +23,28 @@ from failover.cli.install import (
     incidents,
     policy_edits,
 )
+from failover.cli.install.backups import take_backup, with_a_store
 from failover.cli.install.credentials import Credentials
 from failover.cli.install.images import check_image_names, choose_images, etcd_image_sentences
 from failover.cli.install.inside import how_to_open
 from failover.cli.install.lock import locked
 from failover.cli.install.options import Installing
 from failover.cli.install.pods import refused_pods, try_images
+from failover.cli.install.printing import print_values
 from failover.cli.install.record import Record, folder_of, read_record, uninstalling, write_record
-from failover.cli.install.rollout import Rollout, apply_all, differs, moved_controllers
-from failover.cli.install.site import CORE, Site, host_and_port
-from failover.cli.install.storage import changed_claims, has_only_unbound_claims
+from failover.cli.install.restore import chosen_backup, plan_sentences
+from failover.cli.install.rollout import Rollout, differs, moved_controllers
+from failover.cli.install.services import make_services
+from failover.cli.install.site import Site, host_and_port
+from failover.cli.install.storage import (
+    changed_claims,
+    enlarge_volumes,
+    growing_volumes,
+    has_only_unbound_claims,
+    unfinished_volumes,
+)
 from failover.cli.install.survey import Layout, context_of, obstacles, survey
-from failover.cli.install.values import choose_values, read_addresses
+from failover.cli.install.values import choose_values
 from failover.cli.install.waiting import until
 from failover.cli.membership.field_edits import write_texts
 from failover.cli.membership.files import write_private
@@ -55,9 +63,8 @@ from failover.model.text import some
 from failover.policy import LoadResult, load
 from failover.policy.bundle import bundle_of
 from failover.policy.confinement import load_bundle
-from failover.rendering import load_rendered, releases
+from failover.rendering import load_rendered
 
-OF_THE_SERVICE = ("controller", "etcd", "dashboard", "service", "proposed")
 AGAIN = "What ran before still runs. The same command goes on from here."
 
 
@@ -78,41 +85,22 @@ def install(place: Place, wanted: Installing) -> int:
         raise Stop(
             exit_codes.USAGE, "name the contexts that get a controller: one, or three in three regions"
         )
+    if wanted.restore and wanted.replace:
+        raise Stop(
+            exit_codes.USAGE, "--restore needs no --replace: name the contexts that shall have a controller"
+        )
     try:
         survey(layout, place, policy, wanted)
         wanted = replace(wanted, gitops=wanted.gitops or any(one.printed for one in layout.sites))
         choose_values(layout, policy, wanted, choose_images(layout, wanted.images, record))
         if wanted.print_to is not None:
-            return _print(layout, wanted.print_to)
-        if found := list(obstacles(layout.sites, by_helm=not wanted.gitops)):
+            return print_values(layout, wanted.print_to)
+        if found := list(obstacles(layout.sites, by_helm=not wanted.gitops, restores=bool(wanted.restore))):
             raise Stop(exit_codes.ERROR, "\n".join((*found, "Nothing was changed.")))
         return Installer(place, wanted, layout, result).run()
     finally:
         for site in layout.sites:
             site.close()
-
-
-def _print(layout: Layout, folder: Path) -> int:
-    try:
-        for site in layout.sites:
-            (folder / site.name).mkdir(parents=True, exist_ok=True)
-            values = site.values | {"printed": json.dumps(site.values, sort_keys=True, default=str)}
-            (folder / site.name / "values.yaml").write_text(yaml.safe_dump(values), encoding="utf-8")
-            (folder / site.name / "manifests.yaml").write_text(releases.rendered(values), encoding="utf-8")
-    except OSError as error:
-        raise Stop(exit_codes.ERROR, f"{error.filename} cannot be written: {error.strerror}") from None
-    render.line(
-        f"{folder} has values.yaml and manifests.yaml for {', '.join(one.name for one in layout.sites)}. No cluster was changed."
-    )
-    if layout.sites[0].values["servicesOnly"]:
-        render.paragraph(
-            "They hold only the Services so far. Once those have their addresses, print them again."
-        )
-    else:
-        render.paragraph(
-            "Once they are applied, the same command without --print makes the Secrets and the store, and checks."
-        )
-    return exit_codes.DONE
 
 
 class Installer:
@@ -121,8 +109,13 @@ class Installer:
     def __init__(self, place: Place, wanted: Installing, layout: Layout, result: LoadResult) -> None:
         self._place, self._wanted, self._layout = place, wanted, layout
         self._policy, self._fleet = result.policy, result.policy.fleet.name
-        has_store = any(one.volumes() for one in layout.controllers) and any(
-            one.secret("controller") for one in layout.controllers
+        self._backups = folder_of(place.state, self._fleet) / "backups"
+        self._restored = chosen_backup(layout, wanted, self._fleet, self._backups)
+        self._has_sent = False
+        has_store = (
+            self._restored is None
+            and any(one.volumes() for one in layout.controllers)
+            and any(one.secret("controller") for one in layout.controllers)
         )
         if result.manifest_problems and not has_store:
             raise PolicyError(one for found in result.manifest_problems.values() for one in found)
@@ -130,9 +123,10 @@ class Installer:
         self._client = access.ClientFile(self._fleet)
         self._client_before = self._client.context
         self._new_admin = access.needs_admin(self._policy, self._client, wanted.admin, has_store=has_store)
-        self._entries = None if has_store else first_store.local_entries(place, self._fleet)
+        self._entries = None if has_store or self._restored else first_store.local_entries(place, self._fleet)
         self._credentials = Credentials(layout, folder_of(place.state, self._fleet), self._fleet, wanted)
         self._files = files.gather(self._policy, layout.controllers)
+        self._kept_files = files.keep_newer(self._files, layout.controllers, wanted.own_files)
         self._outside = access.outside_tokens(self._policy, wanted.outside)
         self._texts = policy_edits.edited_texts(
             result, place.policies, layout, self._credentials, wanted, self._outside
@@ -143,7 +137,12 @@ class Installer:
         )
 
     def run(self) -> int:
-        lost = self._wanted.replace
+        lost, record = self._wanted.replace, read_record(self._place.state, self._fleet)
+        if record and record.restoring and not self._restored and not self._is_led():
+            raise Stop(
+                exit_codes.REFUSED,
+                f"a restore was interrupted, and this would begin an empty store. Nothing was changed. Add `--restore {shlex.quote(record.restoring)}`.",
+            )
         if (
             lost
             and all(one.name != lost for one in self._layout.controllers)
@@ -189,7 +188,8 @@ class Installer:
         return any(
             (site.runs("controller") or site.runs("etcd"))
             and (
-                self._credentials.news(site)
+                self._restored
+                or self._credentials.news(site)
                 or site.outdated_pods()
                 or (not self._wanted.gitops and differs(site))
             )
@@ -227,7 +227,15 @@ class Installer:
         more += [
             f"{self._wanted.admin} becomes the first admin, with a token in {self._client.path}."
         ] * self._new_admin
-        if self._entries is not None:
+        if occasion := self._backup_occasion():
+            more.append(
+                f"A backup of the present store goes into {self._backups} first."
+                if any(with_a_store(self._layout.controllers))
+                else f"No controller runs, so there is no backup before this {occasion}."
+            )
+        if self._restored is not None:
+            more += plan_sentences(self._restored, self._layout, self._place.policies)
+        elif self._entries is not None:
             more.append(
                 f"The store in {self._place.state} is taken along, with its journal up to entry {self._entries}. The folder {self._place.policies} becomes its policy."
             )
@@ -237,13 +245,24 @@ class Installer:
             )
         for sentence in (*more, *self._warnings()):
             render.paragraph(sentence)
-        pushes = self._is_led() and (bool(self._texts) or self._needs_push())
+        pushes = not self._restored and self._is_led() and (bool(self._texts) or self._needs_push())
         if pushes:
             held, bundle = both_policies(self._remote(), self._texts)
             render.line(f"{self._place.policies} is pushed as a whole.")
             if changes := foreseen_changes(self._remote(), held.bundle, bundle):
                 show_changes(changes, render.Format.TABLE)
         return bool(more or pushes or any(news.values()))
+
+    def _backup_occasion(self) -> str:
+        """ "restore" or "upgrade" if the present store is to be backed up first."""
+        held = [one for one in self._layout.controllers if one.volumes()] if self._wanted.backup else []
+        if held and self._restored:
+            return "restore"
+        return (
+            "upgrade"
+            if any(one.installed.get("image") not in (None, one.values["image"]) for one in held)
+            else ""
+        )
 
     def _own_images(self) -> dict[str, str]:
         return {one.name: one.values["image"] for one in self._layout.sites if one.values.get("ownImage")}
@@ -266,6 +285,10 @@ class Installer:
                 ]
             )
             found += self._credentials.news(site) or (["restart"] if site.outdated_pods() else [])
+        if self._restored and site.controller:
+            found.append("restore")
+        elif not self._wanted.gitops:
+            found += (f"{part}'s volume grows to {size}" for part, size in growing_volumes(site).items())
         if site in moved_controllers(self._layout):
             found.append("new address")
         if lacking := files.lacking(site, self._files):
@@ -296,7 +319,7 @@ class Installer:
             yield from (*clouds.proposals(site), *clouds.new_ports(site))
             if site.name == self._wanted.replace and site.runs("etcd"):
                 yield f"{site.name} is not replaced: its member of etcd is ready."
-        yield from self._layout.skipped
+        yield from (*self._kept_files, *self._layout.skipped)
 
     # -- the controllers -----------------------------------------------------------------------------------------------
 
@@ -359,12 +382,16 @@ class Installer:
     def _change(self) -> None:
         place, wanted, layout, credentials = self._place, self._wanted, self._layout, self._credentials
         known = read_record(place.state, self._fleet)
-        self._note(has_store=bool(known and known.has_store))
-        self._make_services()
+        self._note(has_store=bool(known and known.has_store), restoring=known.restoring if known else "")
+        make_services(layout, wanted)
         if not wanted.gitops:
             if refused := [text for site in layout.sites if differs(site) for text in refused_pods(site)]:
                 raise Stop(exit_codes.ERROR, "\n".join(refused))
             try_images([one for one in layout.sites if differs(one)], wanted.timeout_s)
+        if (occasion := self._backup_occasion()) and any(with_a_store(layout.controllers)):
+            acting = {name for name, hello in self._hellos().items() if hello["acting"]}
+            acting_first = sorted(layout.controllers, key=lambda one: one.name not in acting)
+            take_backup(acting_first, self._backups, f"before-{occasion}")
         untrusted = credentials.make_authority()
         client = self._client.write(tuple(self._urls()), credentials.trust.decode())
         if self._new_admin:
@@ -374,24 +401,35 @@ class Installer:
         write_texts(self._texts)
         for site in layout.controllers:
             files.deliver(site, self._files)
-        if untrusted:
+        if self._restored:
+            self._note(has_store=False, restoring=str(self._restored.directory.absolute()))
+            self._rollout.empty(*layout.controllers)
+        elif untrusted:
             credentials.write(trust_only=True)
             self._rollout.run(only_running=True)
         credentials.write()
         for site in () if wanted.gitops else layout.controllers:
             if changed_claims(site) and has_only_unbound_claims(site):
                 self._rollout.empty(site)
+            enlarge_volumes(site)
         if wanted.replace:
             self._rollout.replace_member()
         self._push()  # a new controller starts only if the policy has its vantage
         self._rollout.run()
         until(self._seed, wanted.timeout_s)
+        if self._restored and not self._has_sent:
+            raise Stop(
+                exit_codes.ERROR, "the backup was NOT restored: a controller still has the earlier store"
+            )
         self._note(has_store=True)
         self._push()
         for site in layout.controllers:
             files.deliver(site, self._files, only=True)
+        until(
+            lambda: (one for site in layout.controllers for one in unfinished_volumes(site)), wanted.timeout_s
+        )
 
-    def _note(self, *, has_store: bool) -> None:
+    def _note(self, *, has_store: bool, restoring: str = "") -> None:
         controllers, sites = (
             [one.context for one in found] for found in (self._layout.controllers, self._layout.sites)
         )
@@ -400,31 +438,8 @@ class Installer:
         write_record(
             self._place.state,
             self._fleet,
-            Record(controllers, sites, self._common_image(), has_store, self._own_images()),
+            Record(controllers, sites, self._common_image(), has_store, self._own_images(), restoring),
         )
-
-    def _make_services(self) -> None:
-        """A release that runs something keeps it: it only gets the Service that it lacks."""
-        wanted: dict[Site, dict[str, object]] = {}
-        for site in () if self._wanted.gitops else self._layout.sites:
-            if not site.pods():
-                lacking = (
-                    site.release is None
-                    or site.installed.get("servicesOnly")
-                    or (site.controller and site.address is None)
-                )
-                wanted |= (
-                    {site: site.values | {"servicesOnly": True}}
-                    if lacking and not any(map(site.workload, site.parts))
-                    else {}
-                )
-            elif site.controller and not site.get(f"{CORE}/services/failover"):
-                had_one = site.installed.get("controller", {}).get("enabled")
-                before = {key: value for key, value in site.installed.items() if key != "dashboard"}
-                new = {key: site.values[key] for key in OF_THE_SERVICE if key in site.values}
-                wanted[site] = site.installed if had_one else before | new | {"servicesOnly": True}
-        apply_all(wanted)
-        until(lambda: read_addresses(self._layout), self._wanted.timeout_s)
 
     def _seed(self) -> Iterator[str]:
         """Only if every controller waits: one that has a store of its own brings that to etcd itself."""
@@ -436,7 +451,9 @@ class Installer:
                 token = self._credentials.token(site, "controller")
                 waiting.append(first_store.waits(site, ca, token))
                 if len(waiting) == len(self._layout.controllers) and all(waiting):
-                    first_store.send(self._place, self._fleet, site, ca, token)
+                    backup = self._restored.directory if self._restored else None
+                    first_store.send(self._place, self._fleet, site, ca, token, backup)
+                    self._has_sent = True
                     render.line("the controllers have their store")
             except (OSError, http.client.HTTPException) as error:
                 yield f"{site.name}: this machine does not reach its controller at {url} ({why_it_broke(error)}): {how_to_open(url)}"
@@ -457,7 +474,9 @@ class Installer:
         timeout_s, lost = self._wanted.timeout_s, set[str]()
 
         def blocked() -> list[str]:
-            lost.update(checks.lost_clusters(self._layout, self._remote(), self._wanted.replace))
+            lost.update(
+                self._layout.lost, checks.lost_clusters(self._layout, self._remote(), self._wanted.replace)
+            )
             return checks.blocked_paths(self._layout, self._policy, lost, timeout_s)
 
         render.line("checking every path")

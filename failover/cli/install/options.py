@@ -6,7 +6,10 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Installing:
-    """`images`, `addresses`, `values`: `CLUSTER=…`, or without that for every cluster. `outside`: vantages on other machines."""
+    """`images`, `addresses`, `values`: `CLUSTER=…`, or without that for every cluster. `outside`: vantages on other machines.
+
+    `own_files`: names of files that are delivered even if the controllers have replaced that version of them.
+    """
 
     contexts: tuple[str, ...]
     kubeconfig: str
@@ -19,6 +22,9 @@ class Installing:
     renew: bool = False
     new_ca: bool = False
     replace: str = ""
+    restore: str = ""
+    backup: bool = True
+    own_files: tuple[str, ...] = ()
     overrides: tuple[str, ...] = ()
     print_to: Path | None = None
     gitops: bool = False

@@ -3,7 +3,7 @@
 import json
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 
 import yaml
@@ -11,7 +11,7 @@ import yaml
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install.pod_progress import CHECK, Unrunnable, check_exit_codes, wait_of
-from failover.cli.install.site import CORE, OURS, PART_LABEL, Data, Site, wait
+from failover.cli.install.site import CORE, OURS, PART_LABEL, Data, Site, is_ready, wait
 from failover.cli.install.waiting import Wait, until
 from failover.kube.connection.responses import Forbidden
 from failover.model.errors import Rejected, TargetError
@@ -19,6 +19,7 @@ from failover.model.text import one_line
 from failover.rendering import releases
 
 ARCHITECTURE = "kubernetes.io/arch"
+IDLE = "import time; time.sleep(3600)"
 INSIDE = ["python3", "-m", "failover.cli.install.inside"]
 
 
@@ -147,6 +148,35 @@ def run_inside(orders: Mapping[Site, Mapping[str, Any]], timeout_s: float) -> li
         for one in pod["status"]["containerStatuses"]
         for line in one["state"]["terminated"].get("message", "").splitlines()
     ]
+
+
+@contextmanager
+def idle_pod(site: Site, claim: str, mount: str, timeout_s: float) -> Iterator[str]:
+    """Gives the name of a pod in which commands can read a volume. Raises Stop, TargetError."""
+    template = _templates(site)["controller"]
+    idle = {
+        "command": ["python3", "-c", IDLE],
+        "args": [],
+        "volumeMounts": [{"name": "wanted", "mountPath": mount, "readOnly": True}],
+    }
+    volumes = [{"name": "wanted", "persistentVolumeClaim": {"claimName": claim}}]
+    pod = _pod(template, [template["spec"]["containers"][0] | idle], volumes)
+    del pod["spec"]["priorityClassName"]  # an uninstall has removed the class
+    name = pod["metadata"]["name"]
+    if not site.get(f"{CORE}/serviceaccounts/{pod['spec']['serviceAccountName']}"):
+        del pod["spec"]["serviceAccountName"]
+
+    def lacking() -> Iterator[Wait]:
+        if not is_ready(found := site.get(f"{CORE}/pods/{name}") or pod):
+            yield wait_of(site, found)
+
+    site.send("POST", f"{CORE}/pods", pod)
+    try:
+        until(lacking, timeout_s)
+        yield name
+    finally:
+        with suppress(TargetError):
+            site.delete(f"{CORE}/pods/{name}?gracePeriodSeconds=1")
 
 
 def run_pods(pods: Mapping[Site, Data], timeout_s: float) -> dict[Site, Data]:

@@ -15,6 +15,7 @@ from failover.cli.install.options import Installing
 from failover.cli.install.pod_progress import has_lost_its_volume, wait_of
 from failover.cli.install.pods import run_inside
 from failover.cli.install.site import APPS, CORE, Data, Site, host_and_port, is_ready
+from failover.cli.install.storage import release_stateful_sets
 from failover.cli.install.survey import Layout
 from failover.cli.install.waiting import Wait, until
 from failover.model import api
@@ -101,6 +102,7 @@ class Rollout:
         changing = [one for one in sites if not only_running and self._differs(one)]
         for site in changing:
             render.line(f"{site.name}: starting {', '.join(site.parts) or 'nothing'}")
+            release_stateful_sets(site, self._wanted.timeout_s)
         apply_all({one: one.values for one in changing})
         for site in sites:
             for pod in site.outdated_pods():
@@ -206,28 +208,37 @@ class Rollout:
             raise Stop(exit_codes.ERROR, "\n".join(problems))
         self.empty(new)
 
-    def empty(self, site: Site) -> None:
-        """Deletes the volume claims and pods of controller and member. With GitOps the StatefulSets stay, and create new ones."""
-        claims = site.volumes()
-        for part in () if self._wanted.gitops else ("controller", "etcd"):
-            site.delete(f"{APPS}/statefulsets/failover-{part}")
-        for name in claims:
-            site.delete(f"{CORE}/persistentvolumeclaims/{name}")
-        pods = {
-            one["metadata"]["uid"]: one["metadata"]["name"]
-            for one in (*site.pods("etcd"), *site.pods("controller"))
-        }
-        for name in pods.values():
-            site.delete(f"{CORE}/pods/{name}")
+    def empty(self, *sites: Site) -> None:
+        """Deletes the volume claims and pods of controllers and members. With GitOps the StatefulSets stay, and create new ones.
+
+        All claims go before any pod does, so that no old member of etcd starts again beside a new one.
+        """
+        claims = {site: site.volumes() for site in sites}
+        pods = {site: _pods_on_volumes(site) for site in sites}
+        for site in sites:
+            for name in claims[site]:
+                site.delete(f"{CORE}/persistentvolumeclaims/{name}")
+        for site in sites:
+            for part in () if self._wanted.gitops else ("controller", "etcd"):
+                site.delete(f"{APPS}/statefulsets/failover-{part}")
+            for name in pods[site].values():
+                site.delete(f"{CORE}/pods/{name}")
 
         def left() -> Iterator[str]:
-            if any(one["metadata"]["uid"] in pods for one in site.pods()):
-                yield f"{site.name}: its old pods have not ended"
-            for name, uid in site.volumes().items():
-                if claims.get(name) == uid:
-                    yield f"{site.name}: its old volume {name} has not gone"
+            for site in sites:
+                if _pods_on_volumes(site).keys() & pods[site].keys():
+                    yield f"{site.name}: its old pods have not ended"
+                for name, uid in site.volumes().items():
+                    if claims[site].get(name) == uid:
+                        yield f"{site.name}: its old volume {name} has not gone"
 
         until(left, self._wanted.timeout_s)
+
+
+def _pods_on_volumes(site: Site) -> dict[str, str]:
+    """Their names by uid. The pod of a scheduled backup holds the controller's claim even after it has ended."""
+    found = (one["metadata"] for part in ("etcd", "controller", "backup") for one in site.pods(part))
+    return {one["uid"]: one["name"] for one in found}
 
 
 def moved_controllers(layout: Layout) -> list[Site]:
@@ -252,7 +263,7 @@ def peer_of(site: Site) -> tuple[str, str, int]:
 
 def _holds_the_store(site: Site) -> bool:
     """Whether a restart there takes something away."""
-    return site.runs("etcd") if site.workload("etcd") else site.runs("controller")
+    return site.runs("etcd") if site.workload("etcd") or site.pods("etcd") else site.runs("controller")
 
 
 def _has_started(pod: Data) -> bool:

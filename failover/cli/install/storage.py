@@ -1,9 +1,14 @@
-"""The StorageClass of the store's volumes: whether a cluster's own can work, and which to propose."""
+"""The store's volumes: whether a cluster's StorageClass can work, which to propose, and how they grow."""
 
 from collections.abc import Iterator
+from functools import partial
 
+from failover.cli import render
 from failover.cli.install.clouds import Cloud, cloud_of, without_driver
-from failover.cli.install.site import CORE, OURS, Data, Site, wait
+from failover.cli.install.events import event_lines
+from failover.cli.install.site import APPS, CORE, OURS, Data, Site, chart_defaults, merged, wait
+from failover.cli.install.waiting import Wait, until
+from failover.kube.quantities import quantity
 
 DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 OWN_CLASS = "failover"
@@ -55,7 +60,7 @@ def changed_claims(site: Site) -> list[str]:
     """The parts whose StatefulSet has another size or class than the values."""
 
     def claim(values: Data, part: str) -> tuple[object, object]:
-        return values.get(part, {}).get("storage"), values.get("storageClass", "")
+        return merged(chart_defaults(), values)[part]["storage"], values.get("storageClass", "")
 
     return [
         part
@@ -64,15 +69,94 @@ def changed_claims(site: Site) -> list[str]:
     ]
 
 
-def storage_obstacles(site: Site) -> Iterator[str]:
+def storage_obstacles(site: Site, *, restores: bool) -> Iterator[str]:
     unbound = has_only_unbound_claims(site)
-    if site.controller and (unbound or len(site.volumes()) < 1 + ("etcd" in site.parts)):
+    if site.controller and (unbound or restores or len(site.volumes()) < 1 + ("etcd" in site.parts)):
         yield from _unusable_class(site)
-    for part in () if unbound else changed_claims(site):
+    for part in () if unbound or restores else changed_claims(site):
+        if (before := site.installed.get("storageClass", "")) != site.values.get("storageClass", ""):
+            yield (
+                f"{site.name}: a volume cannot change its StorageClass. Keep `storageClass: {before or '(none)'}` in --values, "
+                "or move the store to new volumes with `--restore`."
+            )
+            return
+        yield from _resizing_obstacles(site, part)
+
+
+def _claim_path(part: str) -> str:
+    return f"{CORE}/persistentvolumeclaims/data-failover-{part}-0"
+
+
+def _size(claim: Data) -> str:
+    return str(claim["spec"]["resources"]["requests"]["storage"])
+
+
+def _resizing_obstacles(site: Site, part: str) -> Iterator[str]:
+    if not (claim := site.get(_claim_path(part))):
+        return
+    wanted, name = site.chart_values[part]["storage"], claim["spec"].get("storageClassName", "")
+    anew = "`--restore` moves the store to new volumes of any size"
+    if quantity(wanted) < quantity(_size(claim)):
         yield (
-            f"{site.name}: Kubernetes does not change the size or the StorageClass of a StatefulSet's volume. Keep `{part}.storage` and `storageClass` "
-            f"in --values as they were, and enlarge the claim data-failover-{part}-0 itself with kubectl."
+            f"{site.name}: the volume of failover-{part} has {_size(claim)}, and cannot shrink to {wanted}. "
+            f"Keep `{part}.storage` in --values, whose files replace the earlier ones. {anew}."
         )
+    elif quantity(wanted) > quantity(_size(claim)):
+        classes = _classes(site)
+        if classes is not None and not classes.get(name, {}).get("allowVolumeExpansion"):
+            yield (
+                f"{site.name}: the volume of failover-{part} cannot grow, because its StorageClass {name or '(none)'} lacks "
+                f"`allowVolumeExpansion: true`. Set that if its driver can enlarge volumes. Otherwise {anew}."
+            )
+
+
+def growing_volumes(site: Site) -> dict[str, str]:
+    """By part, the size that the values give a bound claim which is smaller so far."""
+    sizes = {
+        part: site.chart_values[part]["storage"] for part in ("controller", "etcd") if part in site.parts
+    }
+    return {
+        part: size
+        for part, size in sizes.items()
+        if (claim := site.get(_claim_path(part))) and claim["spec"].get("volumeName")
+        if quantity(size) > quantity(_size(claim))
+    }
+
+
+def enlarge_volumes(site: Site) -> None:
+    """Asks for the new sizes. The pods keep running. Raises TargetError."""
+    for part, size in growing_volumes(site).items():
+        render.line(f"{site.name}: enlarging the volume of failover-{part} to {size}")
+        site.send("PATCH", _claim_path(part), {"spec": {"resources": {"requests": {"storage": size}}}})
+
+
+def release_stateful_sets(site: Site, timeout_s: float) -> None:
+    """Kubernetes refuses a new size in a StatefulSet. So those are deleted without their pods, which Helm's new ones adopt."""
+    parts = changed_claims(site)
+    for part in parts:
+        site.delete(f"{APPS}/statefulsets/failover-{part}?propagationPolicy=Orphan")
+    until(
+        lambda: (
+            f"{site.name}: StatefulSet failover-{one} has not gone" for one in parts if site.workload(one)
+        ),
+        timeout_s,
+    )
+
+
+def unfinished_volumes(site: Site) -> Iterator[Wait]:
+    """Each volume that is still smaller than its claim asks for."""
+    for part in ("controller", "etcd"):
+        claim = site.get(_claim_path(part))
+        has = claim.get("status", {}).get("capacity", {}).get("storage")
+        if has and quantity(has) < quantity(_size(claim)):
+            restart = any(
+                one["type"] == "FileSystemResizePending" for one in claim["status"].get("conditions", ())
+            )
+            yield Wait(
+                f"{site.name}: the volume of failover-{part} has {has}, and its driver has yet to make it {_size(claim)}"
+                + (f". Some drivers need a restart of pod failover-{part}-0 for that" if restart else ""),
+                partial(event_lines, site, "persistentvolumeclaim", claim),
+            )
 
 
 def _unusable_class(site: Site) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -31,11 +31,15 @@ KINDS = (
 
 @dataclass(kw_only=True)
 class Layout:
-    """`earlier`: the installed controllers, with their addresses where a release has them. `skipped`: regions' vantages that cannot be installed now."""
+    """`earlier`: the installed controllers, with their addresses where a release has them. `skipped`: regions' vantages that cannot be installed now.
+
+    `lost`: installed controllers that a restore leaves behind, because their clusters cannot be asked.
+    """
 
     sites: list[Site] = field(default_factory=list)
     earlier: dict[str, Data] = field(default_factory=dict)
     skipped: list[str] = field(default_factory=list)
+    lost: list[str] = field(default_factory=list)
 
     @property
     def controllers(self) -> list[Site]:
@@ -71,6 +75,8 @@ def survey(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> 
                 f"{context} cannot be asked, and nothing was changed: {error}\n  {_remedy(place, policy, context)}",
             ) from None
     _find_earlier(layout, place, policy, wanted)
+    if wanted.restore:
+        _leave_lost_ones(layout, place, wanted)
     _choose_controllers(layout, wanted, policy.fleet.witnesses)
     _choose_vantages(layout, place, policy, wanted)
 
@@ -104,7 +110,7 @@ def _two_sites(place: Place, policy: Policy, contexts: Sequence[str]) -> str:
 def _add(layout: Layout, place: Place, policy: Policy, wanted: Installing, context: str) -> Site:
     site = Site.open(wanted.kubeconfig, context)
     try:
-        _identify(site, place, policy)
+        identify(site, place, policy)
         if same := [one.context for one in layout.sites if one.name == site.name]:
             raise Stop(exit_codes.USAGE, f"{context} and {same[0]} are the same cluster")
     except BaseException:
@@ -114,7 +120,8 @@ def _add(layout: Layout, place: Place, policy: Policy, wanted: Installing, conte
     return site
 
 
-def _identify(site: Site, place: Place, policy: Policy) -> None:
+def identify(site: Site, place: Place, policy: Policy) -> None:
+    """Reads its release, and sets its name and region. Raises Stop, TargetError."""
     uid, members = wait(site.cluster.uid()), {str(one.name): one for one in policy.fleet.clusters}
     site.read_release()
     if (fleet := site.fleet()) not in ("", policy.fleet.name):
@@ -165,6 +172,18 @@ def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installi
                 other.close()
 
 
+def _leave_lost_ones(layout: Layout, place: Place, wanted: Installing) -> None:
+    """A restore needs no quorum. But a controller that is seen to have its store must be named, or there would be two stores."""
+    for name in sorted(layout.earlier.keys() - {one.name for one in layout.sites}):
+        try:
+            with closing(Site.open(wanted.kubeconfig, context_of(place, name))) as other:
+                if other.volumes():
+                    continue
+        except TargetError:
+            layout.lost.append(name)
+        del layout.earlier[name]
+
+
 def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[str]) -> None:
     """Those that are installed stay. Then witnesses, and the first of each region, until there are three."""
     named, earlier = {one.name: one for one in layout.sites}, layout.earlier
@@ -172,7 +191,12 @@ def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[
         raise Stop(
             exit_codes.REFUSED,
             f"this fleet has {'a controller' if len(earlier) == 1 else 'controllers'} in {', '.join(sorted(earlier))}, and you do not name {', '.join(left)}. "
-            f"Nothing was changed. Name each; or, if it is lost for good, add `--replace {left[0]}`.",
+            f"Nothing was changed. Name each; or, "
+            + (
+                "to go on without it, first uninstall it `--with-data`."
+                if wanted.restore
+                else f"if it is lost for good, add `--replace {left[0]}`."
+            ),
         )
     if wanted.replace and wanted.replace not in earlier and not earlier.keys() == named.keys():
         raise Stop(
@@ -212,7 +236,7 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
     covered = {one.region for one in layout.controllers}
     covered |= {one.region for one in fleet.vantages if not one.controller and one.name not in clusters}
     for entry in sorted(fleet.clusters, key=lambda one: (one.name not in known, one.name not in named)):
-        if entry.region in covered or entry.name == wanted.replace:
+        if entry.region in covered or entry.name in (wanted.replace, *layout.lost):
             continue
         covered.add(entry.region)
         try:
@@ -225,7 +249,7 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
             )
 
 
-def obstacles(sites: Sequence[Site], *, by_helm: bool) -> Iterator[str]:
+def obstacles(sites: Sequence[Site], *, by_helm: bool, restores: bool) -> Iterator[str]:
     """Missing rights and StorageClasses, and values that another tool has yet to apply."""
     for site in sites:
         if not by_helm and site.installed != site.values:
@@ -243,4 +267,4 @@ def obstacles(sites: Sequence[Site], *, by_helm: bool) -> Iterator[str]:
         if lacking := wait(Access(site.cluster.transport).lacking(rights)):
             yield f"{site.name}: you may not {'; '.join(in_words(lacking))}. Let an administrator of the cluster type the same command."
         elif by_helm:
-            yield from storage_obstacles(site)
+            yield from storage_obstacles(site, restores=restores)

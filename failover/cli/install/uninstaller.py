@@ -82,7 +82,7 @@ def _confirm(
     else:
         render.paragraph("Nothing fails over afterwards.")
     render.paragraph(
-        "The store's volumes and the Secrets are deleted."
+        "The store's volumes and the Secrets are deleted. A volume with scheduled backups stays."
         if with_data
         else "The store's volumes and the Secrets stay, for the next `failover install`; --with-data deletes them."
     )

@@ -63,6 +63,8 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
             and site.name not in set(layout.earlier) - {wanted.replace}
         ):
             site.values["etcd"]["clusterState"] = "existing"
+        if wanted.restore and "clusterState" in site.values["etcd"]:
+            site.values["etcd"]["clusterState"] = "new"
     given = [one.values.get("service", {}).get("address") for one in layout.controllers]
     if same := [one for one in given if one and given.count(one) > 1]:
         raise Stop(

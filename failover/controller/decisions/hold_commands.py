@@ -95,6 +95,9 @@ class HoldCommands:
             pause=None,
             doubt="",
             doubt_resolved_at_head=reviewed_head,
+            doubt_resolved_at=context.now().wall
+            if context.doubt
+            else context.operator_state.doubt_resolved_at,
             patience_from=context.now().wall,
         )
         answer = await self._say("resume", request, caller, {"ended": ended}, ",".join(ended))

@@ -4,7 +4,7 @@ APScheduler's triggers say when a job is due, and the `Clock` port says what tim
 instance each, and missed times are merged into one.
 
 Only the leader runs the calendar. A new leader learns from the journal how earlier jobs ended, and from `schedule_history`
-since when each schedule exists: what came due since then and did not end was missed.
+since when each schedule exists: what came due since then and did not end was missed, except a drill whose window is still open.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from failover.controller.schedule.drill_times import schedules_of, unplayed
+from failover.controller.schedule.drill_wait import wait_for_calm, window_end
 from failover.controller.schedule.jobs import Command, JobRefused, live_problems, run_job
 from failover.controller.schedule.schedule_history import ScheduleHistory
 from failover.controller.schedule.time_windows import Windows
@@ -68,6 +69,8 @@ class Calendar:
         self._promises = ScheduleHistory(context.ports.store)
         self._epoch: Epoch | None = None
         self._running: dict[str, asyncio.Task[None]] = {}
+        self._waiting: dict[str, asyncio.Task[None]] = {}
+        """Drills that wait for a run. The next leader takes their wait over."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._windows = Windows(context, command)
 
@@ -107,15 +110,23 @@ class Calendar:
         self.remember(context.journal.jobs.values())
         await self._promises.load()
         self._epoch = epoch
-        missed = [found for one in schedules_of(context.policy) if (found := self._missed(one, now.wall))]
+        overdue = [
+            (one, due) for one in schedules_of(context.policy) if (due := self._overdue(one, now.wall))
+        ]
         self._install()
-        for finished in missed:
-            await self._keep(finished)
+        for schedule, due in overdue:
+            if (until := window_end(context, schedule, due)) is not None and now.wall < until:
+                self._start_waiting(schedule, until, taken_over=True)
+            else:
+                sentence = f"was due at {due:%Y-%m-%d %H:%M %Z}, and no controller was there to complete it"
+                await self._keep(JobFinished(schedule=schedule.name, result="missed", sentence=sentence))
 
     def _lay_down(self) -> None:
         """Start no more jobs. Running ones may end: their changes need the lease anyway."""
         self._epoch, self._jobs = None, {}
         self._windows.lay_down()
+        for name in list(self._waiting):
+            self._waiting.pop(name).cancel()
 
     def remember(self, entries: Iterable[JournalEntry]) -> None:
         """Load the last results from the journal."""
@@ -124,8 +135,8 @@ class Calendar:
                 self._last[entry.entry.schedule] = entry.entry
                 self._last_at[entry.entry.schedule] = entry.at
 
-    def _missed(self, schedule: Schedule, now: datetime) -> JobFinished | None:
-        """The result of a job that came due while no controller was leading."""
+    def _overdue(self, schedule: Schedule, now: datetime) -> datetime | None:
+        """The time at which a job came due that no controller has completed."""
         last = self._last_at.get(schedule.name)
         since = self._promises.since(schedule, otherwise=last)
         if schedule.suspended or since is None or schedule.job is JobKind.SURVIVABILITY:
@@ -134,10 +145,7 @@ class Calendar:
             due = first_due(schedule.cron, schedule.timezone, max(since, last or since))
         except CronError:
             return None
-        if due is None or due > now:
-            return None
-        sentence = f"was due at {due:%Y-%m-%d %H:%M %Z}, and no controller was there to complete it"
-        return JobFinished(schedule=schedule.name, result="missed", sentence=sentence)
+        return due if due is not None and due <= now else None
 
     # -- schedules -----------------------------------------------------------------------------------------------------
 
@@ -211,20 +219,35 @@ class Calendar:
     def _start_job(self, schedule: Schedule, due: datetime, now: datetime) -> None:
         name, when = schedule.name, f"{due:%Y-%m-%d %H:%M %Z}"
 
-        def note(result: str, sentence: str) -> None:
-            self._start(
-                partial(self._keep, JobFinished(schedule=name, result=result, sentence=sentence[:500]))
-            )
-
-        def broke(error: Exception) -> None:
-            note("failed", f"the job of {when} failed unexpectedly: {type(error).__name__}: {error}")
-
+        note, broke = partial(self._note, name), partial(self._broke, name, job=f"the job of {when}")
         if name in self._running and not self._running[name].done():
             note("missed", f"was due at {when}, and the previous job had not ended")
         elif (now - due).total_seconds() > GRACE_S:
             note("missed", f"was due at {when}, and this controller was too late to start it")
+        elif (until := window_end(self._context, schedule, due)) is not None:
+            self._start_waiting(schedule, until, taken_over=False)
         else:
             self._running[name] = self._start(partial(self.run_now, schedule), broke)
+
+    def _start_waiting(self, schedule: Schedule, until: datetime, *, taken_over: bool) -> None:
+        name = schedule.name
+
+        async def wait_and_run() -> None:
+            await wait_for_calm(self._context, schedule, until, taken_over=taken_over)
+            del self._waiting[name]
+            if name in self._jobs:
+                await self.run_now(schedule)
+            else:
+                sentence = "the drill was suspended or removed while it waited for a run"
+                await self._keep(JobFinished(schedule=name, result="refused", sentence=sentence))
+
+        self._waiting[name] = self._running[name] = self._start(wait_and_run, partial(self._broke, name))
+
+    def _note(self, name: str, result: str, sentence: str) -> None:
+        self._start(partial(self._keep, JobFinished(schedule=name, result=result, sentence=sentence[:500])))
+
+    def _broke(self, name: str, error: Exception, job: str = "the job") -> None:
+        self._note(name, "failed", f"{job} failed unexpectedly: {type(error).__name__}: {error}")
 
     def _start(
         self, work: Callable[[], Awaitable[object]], report: Report | None = None

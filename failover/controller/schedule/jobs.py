@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import Any
 
 from failover.controller.live_check import check_cluster, check_live, passed_sentence
-from failover.controller.schedule.drill_times import drill_of, schedules_of
+from failover.controller.schedule.drill_times import drill_of
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observed import zone_names
@@ -14,16 +14,11 @@ from failover.controller.status.survivability import event_of, sentence_of
 from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.execution.runs.displaced import displacements
 from failover.model import api
-from failover.model.drills import How
 from failover.model.errors import FailoverError
 from failover.model.schedule import JobKind, Schedule
-from failover.policy.cron import first_due
 from failover.status.document import Status
 
 Command = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
-DRILL_WAITS = timedelta(hours=1)
-CALM_S = 30.0
-"""After a run, a drill that has waited lets the inventories and checks catch up for so long."""
 
 
 class JobRefused(FailoverError):
@@ -56,8 +51,6 @@ async def run_job(
         return await check_survivability(context)
     caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule.name}")
     if (drill := drill_of(context.policy, schedule.name)) is not None:
-        if drill.how is not How.PLAN:
-            await _wait_for_runs(context, schedule)
         answer = await command(api.DRILL_RUN, api.Drilling(name=drill.name), caller)
         return f"drill {answer['drill']}: {answer['outcome'] or 'begun'}"
     require_calm(context)
@@ -74,25 +67,6 @@ async def run_job(
     request = api.Starting(kind=schedule.job.value, domain=schedule.domain, reason=reason, hash="")
     answer = await command(api.START, request, caller)
     return f"run {answer['run']} opened" if answer["run"] else "nothing to do"
-
-
-async def _wait_for_runs(context: Context, schedule: Schedule) -> None:
-    """Lets a drill wait for deploys and other runs, at most half of the time until it is due again. Raises JobRefused."""
-    began, epoch = context.now().wall, context.leadership.epoch
-    if not context.open_runs() or context.journal.drills.under_way is not None:
-        return
-    again = first_due(schedule.cron, schedule.timezone, began)
-    until = began + min(DRILL_WAITS, (again - began) / 2 if again else DRILL_WAITS)
-    sentence = f"{schedule.name} waits for run {context.open_runs()[0].id}, at most until {until:%H:%M} UTC"
-    context.emit_event("drill.waits", sentence, schedule=schedule.name)
-    busy_at = context.now().mono
-    while context.now().wall < until and context.now().mono - busy_at < CALM_S:
-        await context.ports.clock.sleep(1.0)
-        busy_at = context.now().mono if context.open_runs() else busy_at
-        if context.leadership.epoch != epoch:
-            raise JobRefused("the leader has changed while the drill waited for a run")
-    if not any(one.name == schedule.name and not one.suspended for one in schedules_of(context.policy)):
-        raise JobRefused("the drill was suspended or removed while it waited for a run")
 
 
 async def check_survivability(context: Context) -> str:

@@ -28,7 +28,7 @@ from failover.controller.state.releases import Releases
 from failover.controller.state.run_history import RunHistory
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
 from failover.controller.state.store_space import StoreSpace
-from failover.controller.state.versions import LiveDigests, OtherVersions, other_versions, unpromoted
+from failover.controller.state.versions import NEVER, LiveDigests, OtherVersions, other_versions, unpromoted
 from failover.execution.guards.guard_context import NO_READING, GuardContext, ReadinessReading
 from failover.execution.guards.velocity import room
 from failover.execution.runs.external_changes import with_later_scales
@@ -412,8 +412,10 @@ class Context:
 
     def other_versions(self) -> OtherVersions:
         """Computed anew after a journal entry, or a change of the policy or the releases."""
+        complete = NEVER if self.doubt else self.operator_state.doubt_resolved_at
         key = (
             self.journal.head,
+            complete,
             id(self.policy),
             id(self.releases.wanted),
             self.live_digests,
@@ -422,7 +424,7 @@ class Context:
         if self._versions[0] != key:
             self._versions = (
                 key,
-                other_versions(self.releases, self.ledger, self.live_digests, self.deploying()),
+                other_versions(self.releases, self.ledger, self.live_digests, self.deploying(), complete),
             )
         return self._versions[1]
 

@@ -8,7 +8,7 @@ from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterator
 from itertools import chain
 
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.model.ids import ClusterName, VantageName
 from failover.model.observation import Observation, Received, VantageReport
 from failover.model.time import Now

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from failover.model.codec import from_newer, keeping_unknown
+from failover.model.codec import from_newer, keeping_unknown, later
 from failover.model.ids import VantageName
 from failover.model.snapshot import Cordon, cordoned_vantages
 
@@ -26,7 +26,7 @@ class Pause:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class People:
     """Pause and cordons. `doubt`: why a person must review before anything is changed (I28), or "". `patience_from`: failed
-    runs before this time no longer delay automation.
+    runs before this time no longer delay automation. `doubt_resolved_at`: the store may lack deploys from before this time.
     """
 
     pause: Pause | None = None
@@ -34,6 +34,7 @@ class People:
     doubt: str = ""
     doubt_resolved_at_head: int = 0
     patience_from: datetime | None = None
+    doubt_resolved_at: datetime | None = later(None)
 
     def with_cordon(self, cordon: Cordon) -> "People":
         """Add or replace the cordon of a target."""

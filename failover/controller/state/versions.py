@@ -5,6 +5,7 @@ The ledger stands in for an object that was not read since we last applied it.
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
+from datetime import UTC, datetime
 
 from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
@@ -14,6 +15,7 @@ from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Relea
 from failover.model.policy import Policy
 from failover.model.snapshot import OtherVersion
 
+NEVER = datetime.max.replace(tzinfo=UTC)
 OtherVersions = Mapping[tuple[ClusterName, ApplicationName], OtherVersion]
 LiveDigests = Mapping[ClusterName, tuple[tuple[OwnedObject, str], ...]]
 """By cluster: the rows of the ledger whose object carried another digest at the last reading, each with that digest."""
@@ -42,15 +44,23 @@ def _as_read(
 
 
 def other_versions(
-    releases: Releases, ledger: ObjectLedger, live: LiveDigests, besides: Collection[ApplicationName]
+    releases: Releases,
+    ledger: ObjectLedger,
+    live: LiveDigests,
+    besides: Collection[ApplicationName],
+    complete_from: datetime | None,
 ) -> OtherVersions:
-    """`besides`: applications that are being deployed just now."""
+    """`besides`: applications that are being deployed just now. `complete_from`: the store may lack deploys from before this time."""
     found = {}
     for release in releases.in_force():
         name, last = release.application, releases.deployed[release.application].release
+        is_dated = complete_from is not None and releases.deployed[name].at < complete_from
         for cluster, items in release.clusters.items() if name not in besides else ():
             owned = _as_read(ledger.owned.get(cluster, {}), live.get(cluster, ()))
-            if rows := _other_rows(name, items, owned):
+            rows = _other_rows(name, items, owned)
+            if is_dated and (newer := _newer(rows, cluster, releases, ledger)):
+                found[cluster, name] = newer
+            elif rows:
                 tried = (
                     {item.digest for item in last.clusters.get(cluster, ())}
                     if last.version != release.version
@@ -65,6 +75,25 @@ def other_versions(
                     ),
                 )
     return found
+
+
+def _newer(
+    rows: list[OwnedObject], cluster: ClusterName, releases: Releases, ledger: ObjectLedger
+) -> OtherVersion | None:
+    """Among `rows`, as they were read, the objects of a version that this store has neither applied nor deployed."""
+    if not rows:
+        return None
+    deployed, wanted = releases.deployed[rows[0].application], releases.wanted.get(rows[0].application)
+
+    def digests(release: Release | None) -> set[str]:
+        return {item.digest for item in release.clusters.get(cluster, ())} if release else set()
+
+    known = digests(deployed.release) | digests(deployed.previous)
+    newer = [one for one in rows if one.digest not in (*known, ledger.owned[cluster][one.ref].digest)]
+    if not newer:
+        return None
+    in_manifests = digests(wanted).issuperset(one.digest for one in newer)
+    return OtherVersion(objects=tuple(one.ref for one in newer), newer=True, in_manifests=in_manifests)
 
 
 def unpromoted(

@@ -5,10 +5,11 @@ What a verdict says already is no cause of its own: a dead cluster cannot be rea
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 
 from failover.controller.state.context import Context
+from failover.controller.watches.cause import Cause
+from failover.controller.watches.ending_credentials import ending_credentials
 from failover.health.sentences import duration
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject, VantageName
 from failover.model.inventory import MISSING_RIGHT
@@ -18,8 +19,6 @@ from failover.model.text import some
 from failover.model.verdict import SignalState, Verdict, VerdictKind
 from failover.planner.witnesses import BlindVantages, blind_vantages, short_of_witnesses, unseen_losses
 from failover.probes import refusal_of
-from failover.status.condition import Severity
-from failover.status.table import kind_of
 
 REFERENCES_MIN = 2
 
@@ -28,38 +27,6 @@ OF_VANTAGES = {
     "self-suspect": "Look at its network: too few of its references answer.",
 }
 """Alerts of the health detector that are about blindness, with their remedies."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Cause:
-    """One reason why something cannot be seen. `remedy`: what a person can do, in a sentence; `commands`: to type.
-
-    `reason`: the same for everything that one and the same trouble makes unseen, such as an identity service that fails; "" where
-    nothing else can have it. `explains`: alerts of the health detector, as (code, subject), that only repeat this cause.
-    `at_once`: the status shows it before it has lasted long enough to be told, since its figures are incomplete meanwhile.
-    `page`: set it only where paging depends on the case; otherwise the table of conditions decides.
-    """
-
-    code: str
-    subject: str
-    sentence: str
-    remedy: str = ""
-    commands: tuple[str, ...] = ()
-    page: bool | None = None
-    reason: str = ""
-    explains: tuple[tuple[str, str], ...] = ()
-    at_once: bool = False
-
-    @property
-    def key(self) -> tuple[str, str]:
-        return (self.code, self.subject)
-
-    @property
-    def pages(self) -> bool:
-        return kind_of(self.code).severity is Severity.PAGE if self.page is None else self.page
-
-
-# -- causes ------------------------------------------------------------------------------------------------------------
 
 
 def find_causes(context: Context, problems: Sequence[Problem]) -> Iterator[Cause]:
@@ -71,6 +38,7 @@ def find_causes(context: Context, problems: Sequence[Problem]) -> Iterator[Cause
     yield from _clusters(context, judged)
     yield from _applications(context, judged)
     yield from _ways(context)
+    yield from ending_credentials(context.policy, context.now().wall)
     yield from _zones(context)
     yield from _references(context)
     if context.judgement.warm_up is None:

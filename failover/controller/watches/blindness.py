@@ -4,7 +4,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from failover.controller.state.context import Context
-from failover.controller.watches.blind_causes import Cause, find_causes
+from failover.controller.watches.blind_causes import find_causes
+from failover.controller.watches.cause import Cause
 from failover.model.reasons import Problem
 from failover.model.time import Now
 from failover.model.verdict import Alert

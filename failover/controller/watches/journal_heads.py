@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from failover.controller.state.context import Context
-from failover.controller.watches.blind_causes import Cause
+from failover.controller.watches.cause import Cause
 from failover.model.ids import VantageName
 from failover.model.observation import VantageReport
 

@@ -28,6 +28,7 @@ PATIENCE_S, PATIENCE_FACTOR, PACE_ANSWERS = 3.0, 3, 16
 """A read that others must not wait for gets `PATIENCE_S`, or a multiple of the slowest of the latest answers."""
 WRITE_TIMEOUT_S = 10.0
 CONNECT_TIMEOUT_S = 3.0
+SILENT_SOCKET_S = 30.0
 BODY_MAX = 64 * 1024 * 1024
 LINE_MAX = 16 * 1024 * 1024
 CONNECTIONS_MAX = 16
@@ -191,6 +192,21 @@ class Connection:
         raise error_of_response(
             name, answer.status, answer.headers, answer.body, write=False, credential=self.config.credential
         )
+
+    @asynccontextmanager
+    async def websocket(self, path: str, protocol: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
+        """Raises what `request` raises."""
+        identity, client = await self._credentials.identity(), self._unlimited()
+        async with client.session.ws_connect(
+            self.config.server + path,
+            protocols=(protocol,),
+            headers=CIMultiDict([("User-Agent", "failover"), *identity.headers]),
+            heartbeat=SILENT_SOCKET_S,
+            ssl=self._tls(identity),
+            server_hostname=self.config.server_name or None,
+            proxy=client.proxy,
+        ) as socket:
+            yield socket
 
     def _refused_by_proxy(self, error: aiohttp.ClientHttpProxyError) -> TargetError:
         """A proxy that reports a dead server says so with 502, 503 or 504. Any other refusal is about us."""

@@ -31,7 +31,13 @@ from failover.planner.intended.replica_differences import (
     unclear_replicas,
 )
 from failover.planner.intended.second_writers import of_second_writers
-from failover.planner.intended.versions import VERSION, intended_release, lacking_in, plan_renewal
+from failover.planner.intended.versions import (
+    VERSION,
+    intended_release,
+    lacking_in,
+    plan_renewal,
+    with_newer_version,
+)
 from failover.planner.missing_workloads import missing_sentence, missing_workloads
 from failover.planner.target.aim import duties_after, grown, reached_by, shrunk
 from failover.planner.target.changes import replicas_after
@@ -269,6 +275,15 @@ def _of_versions(fleet: FleetView, application: Application) -> Iterator[Differe
     def difference(code: str, sentence: str, command: str) -> Difference:
         return Difference(code=code, subject=name, application=name, sentence=sentence, command=command)
 
+    if newer := with_newer_version(fleet, application):
+        known = all(fleet.snapshot.other_versions[one, name].in_manifests for one in newer)
+        sentence = f"{some(newer)} got a version of {name} after the store's backup, and it stays. " + (
+            "The manifests have it, so a deploy tells the store"
+            if known
+            else "The manifests have another one, which a deploy would bring: put the latest ones into the policy first"
+        )
+        yield difference("newer-version", sentence, f"failover deploy {name}{'' if known else ' --dry-run'}")
+        return
     if (version := fleet.unproven.get(name)) is not None:
         back = (
             f"; `failover deploy {name} --previous` goes back to {release.version}"

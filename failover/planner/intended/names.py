@@ -132,7 +132,8 @@ def _duty(
     own = fleet.application_verdicts.get((cluster, application.name))
     if own is not None and own.kind.no_longer_serves and not starts:
         return Duty.AWAY if away else Duty.EITHER
-    behind = (cluster, application.name) in fleet.snapshot.other_versions and cluster not in outlook.renewed
+    other = fleet.snapshot.other_versions.get((cluster, application.name))
+    behind = other is not None and not other.newer and cluster not in outlook.renewed
     unjudged = own is not None and not own.kind.serves and not starts
     return Duty.EITHER if away or behind or unjudged or not _takes_clients(fleet, cluster) else Duty.SERVES
 

@@ -1,6 +1,6 @@
 """Brings clusters to the intended version of an application, in a failback or a `sync`. Drift of single fields is left to a deploy."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from failover.model.ids import ClusterName, StepId
@@ -72,6 +72,8 @@ def plan_renewal(
     release = intended_release(fleet, application)
     if release is None:
         return Renewal()
+    if newer := with_newer_version(fleet, application):
+        return Renewal(refusals=tuple(_without_newer(fleet, application, newer, set(clusters))))
     readings = {reading.cluster: reading for reading in fleet.snapshot.objects}
     steps, rows, refusals = dict[ClusterName, ClusterSteps](), list[ObjectRow](), list[Refusal]()
     for cluster in sorted(release.clusters.keys() & set(clusters)):
@@ -87,6 +89,26 @@ def plan_renewal(
         steps[cluster] = in_order(work, served=wait_until_served(fleet, release, cluster, work))
         rows += (row for row in found if row.applied)
     return Renewal(version=release.version, clusters=steps, rows=tuple(rows), refusals=tuple(refusals))
+
+
+def with_newer_version(fleet: FleetView, application: Application) -> list[ClusterName]:
+    """The clusters whose version was deployed after the backup from which the store comes."""
+    others = fleet.snapshot.other_versions.items()
+    return sorted(cluster for (cluster, name), other in others if name == application.name and other.newer)
+
+
+def _without_newer(
+    fleet: FleetView, application: Application, newer: Sequence[ClusterName], clusters: set[ClusterName]
+) -> Iterator[Refusal]:
+    """The store cannot bring a version that it does not know, and it must not bring its older one."""
+    for cluster in sorted(clusters.difference(newer)):
+        sentence = (
+            f"{cluster} lacks the version of {application.name} that {some(newer)} got after the store's backup: "
+            f"`failover deploy {application.name}` with its manifests brings it"
+        )
+        refusal = Refusal(code="version", sentence=sentence, application=application.name, overridable=True)
+        if not fleet.overridden(refusal):
+            yield refusal
 
 
 def _due(items: Sequence[WantedObject], reading: ClusterObjects, *, renews: bool) -> tuple[WantedObject, ...]:

@@ -21,6 +21,8 @@ from tests.servers.kubernetes.build import alone, say
 CHECKOUT = Path(__file__).parents[3]
 IMAGE, NEXT_IMAGE = "registry.example/failover:0.2", "registry.example/failover:0.2.1"
 """Two names of the same content, so that a test can upgrade."""
+EARLIER_COMMIT, EARLIER_IMAGE = "68fb9d71", "registry.example/failover:earlier"
+"""The oldest release whose installation has to be upgraded."""
 WHEEL_SOURCES = ("failover", "pyproject.toml", "README.md", "LICENSE")
 IMAGE_SOURCES = ("failover", "pyproject.toml", "constraints.txt", "deploy/image")
 NGINX_FILES = {
@@ -92,10 +94,25 @@ def failover_layout() -> str:
     return f"{layout}:{IMAGE.rpartition(':')[2]}"
 
 
-def install_wheel(target: Path) -> None:
-    """Installs this checkout into `target` as its wheel has it, without dependencies."""
+def earlier_checkout() -> Path:
+    """The files of `EARLIER_COMMIT`, with its image in build/image. It is built once, from the clone's history."""
+    folder = programs.FOLDER / f"release-{EARLIER_COMMIT}"
+    with alone(programs.FOLDER):
+        if not folder.exists():
+            say(f"Building the image of {EARLIER_COMMIT}, which takes some minutes.")
+            shutil.rmtree(new := folder.with_suffix(".new"), ignore_errors=True)
+            new.mkdir()
+            _run(["git", "archive", f"--output={new}/files.tar", EARLIER_COMMIT])
+            _run(["tar", "-xf", "files.tar"], new)
+            _run(["deploy/image/build.sh", sys.executable, "build/image", EARLIER_IMAGE], new)
+            _publish(new, folder)
+    return folder
+
+
+def install_wheel(target: Path, checkout: Path = CHECKOUT) -> None:
+    """Installs a checkout into `target` as its wheel has it, without dependencies."""
     with tempfile.TemporaryDirectory() as source:
-        _run(["cp", "-rL", *WHEEL_SOURCES, source])
+        _run(["cp", "-rL", *WHEEL_SOURCES, source], checkout)
         options = ["--quiet", "--no-deps", "--no-build-isolation", "--no-compile", "--target", str(target)]
         _run([sys.executable, "-m", "pip", "install", *options, source])
 
@@ -155,11 +172,11 @@ def _publish(new: Path, layout: Path) -> None:
     new.rename(layout)
 
 
-def _run(command: Sequence[str]) -> None:
+def _run(command: Sequence[str], folder: Path = CHECKOUT) -> None:
     # tests/conftest.py hides the system's CAs, which pip and apt need.
     environment = {
         key: value for key, value in os.environ.items() if (key, value) != ("SSL_CERT_FILE", os.devnull)
     }
-    done = subprocess.run(command, cwd=CHECKOUT, env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise RigError(f"`{' '.join(command)}` ended with {done.returncode}:\n{done.stderr[-3000:]}")

@@ -81,6 +81,20 @@ class Rig:
             for images_folder in (self.hub / "registry", *self.folder.glob("*/lib/containerd")):
                 shutil.rmtree(images_folder, ignore_errors=True)
 
+    @contextmanager
+    def earlier_release(self) -> Iterator[None]:
+        """Meanwhile `failover` on the laptop is that of `images.EARLIER_COMMIT`. Its image stays in the registry."""
+        checkout, wheel = images.earlier_checkout(), self.folder / "earlier-wheel"
+        if not wheel.exists():
+            images.install_wheel(wheel, checkout)
+            self._push({images.EARLIER_IMAGE.partition("/")[2]: f"{checkout}/build/image:earlier"})
+        present = self.laptop.variables["PYTHONPATH"]
+        self.laptop.variables["PYTHONPATH"] = f"{wheel}:{present}"
+        try:
+            yield
+        finally:
+            self.laptop.variables["PYTHONPATH"] = present
+
     def addresses(self, name: str, server: str = NAME_SERVER) -> list[str]:
         """The A records of a DNS name, as `dig` gets them from BIND or from another server."""
         return sorted(self.laptop.type(f"dig +short @{server} {name} A").split())

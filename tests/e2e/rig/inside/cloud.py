@@ -28,6 +28,7 @@ class Cloud:
                 if not Path(NO_BALANCERS).exists():
                     self._give_addresses()
                 self._give_volumes()
+                self._enlarge_volumes()
             except OSError as error:
                 print(error, flush=True)
             time.sleep(2)
@@ -64,6 +65,21 @@ class Cloud:
                 "persistentvolumes", "POST", {"metadata": {"name": f"pvc-{metadata['uid']}"}, "spec": volume}
             )
             (folder / "lost+found").mkdir(0o700, parents=True)
+
+    def _enlarge_volumes(self) -> None:
+        """Like a CSI driver's resizer. A folder has no size of its own, so only the numbers change."""
+        for claim in self._call("persistentvolumeclaims")["items"]:
+            wanted, has = claim["spec"]["resources"]["requests"], claim["status"].get("capacity")
+            if has and has != wanted:
+                self._call(
+                    f"persistentvolumes/{claim['spec']['volumeName']}",
+                    "PATCH",
+                    {"spec": {"capacity": wanted}},
+                )
+                path = "namespaces/{namespace}/persistentvolumeclaims/{name}/status".format(
+                    **claim["metadata"]
+                )
+                self._call(path, "PATCH", {"status": {"capacity": wanted}})
 
     def _call(self, path: str, method: str = "GET", body: object = None) -> Any:
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"

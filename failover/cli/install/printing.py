@@ -1,0 +1,35 @@
+"""`failover install --print`: writes each cluster's values and manifests for another tool to apply."""
+
+import json
+from pathlib import Path
+
+import yaml
+
+from failover.cli import exit_codes, render
+from failover.cli.exit_codes import Stop
+from failover.cli.install.survey import Layout
+from failover.rendering import releases
+
+
+def print_values(layout: Layout, folder: Path) -> int:
+    """Returns the exit code. Raises Stop."""
+    try:
+        for site in layout.sites:
+            (folder / site.name).mkdir(parents=True, exist_ok=True)
+            values = site.values | {"printed": json.dumps(site.values, sort_keys=True, default=str)}
+            (folder / site.name / "values.yaml").write_text(yaml.safe_dump(values), encoding="utf-8")
+            (folder / site.name / "manifests.yaml").write_text(releases.rendered(values), encoding="utf-8")
+    except OSError as error:
+        raise Stop(exit_codes.ERROR, f"{error.filename} cannot be written: {error.strerror}") from None
+    render.line(
+        f"{folder} has values.yaml and manifests.yaml for {', '.join(one.name for one in layout.sites)}. No cluster was changed."
+    )
+    if layout.sites[0].values["servicesOnly"]:
+        render.paragraph(
+            "They hold only the Services so far. Once those have their addresses, print them again."
+        )
+    else:
+        render.paragraph(
+            "Once they are applied, the same command without --print makes the Secrets and the store, and checks."
+        )
+    return exit_codes.DONE
