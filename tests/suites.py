@@ -48,6 +48,7 @@ LONG = (
     "remote/test_switch_commands.py",
     "remote/test_zone_commands.py::test_a_viewer_discovers_a_name",
     "servers/argo_rollouts/",
+    "soak/",
     "simulation/replicated/test_replicated.py::test_a_store_that_acts_on_after_an_unknown_append",
     "simulation/test_databases.py::test_a_crash_at_any_point",
     "simulation/test_oracles_bite.py",

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from failover.controller.state.checkpoint import CHECKPOINT_KEY, frozen, state_in, text_of
 from failover.controller.state.context import Context
 from failover.controller.state.journal_state import JournalState
+from failover.model.errors import StoreDoubt
 from failover.model.journal import JournalEntry
 
 PAGE = 1000
@@ -30,8 +31,12 @@ class JournalReader:
             if known[0] and not _begins_with(page, *known):
                 context.use_journal(JournalState())
                 page = await self._store.entries(limit=PAGE)
-            if not context.journal.head and len(page) == PAGE:
+            if not context.journal.head and page and (len(page) == PAGE or page[0].sequence > 1):
                 page = await self._from_checkpoint() or page
+            if page and page[0].sequence > context.journal.head + 1:
+                raise StoreDoubt(
+                    f"the journal begins at entry {page[0].sequence}, and its checkpoint cannot be read: restore a backup"
+                )
             if page and page[-1].sequence > context.journal.head:
                 context.apply_entries(page)
             while len(page) == PAGE:

@@ -1,18 +1,20 @@
-"""Measures the store's volume, seals old journal entries, and trims from etcd what two controllers have sealed."""
+"""Measures the store's volume, seals old journal entries, trims from etcd what two controllers have sealed, and applies the retention."""
 
 from contextlib import suppress
 from typing import Protocol, runtime_checkable
 
+from failover.controller import retention
 from failover.controller.peers import Peers
 from failover.controller.state.context import Context
-from failover.model.errors import StoreDoubt, StoreError
+from failover.model.errors import Conflict, StoreDoubt, StoreError
 from failover.model.store_space import Space
 
 EVERY_S, BEHIND_EVERY_S, AFTER_DAMAGE_S = 2.0, 0.1, 300.0
+FIRST_RETENTION_S = 60.0
 
 
 @runtime_checkable
-class StoreOnDisk(Protocol):
+class StoreOnDisk(retention.Deletable, Protocol):
     """The further operations of a store that has a file in the state directory. They raise StoreError."""
 
     async def volume(self) -> Space: ...
@@ -42,14 +44,16 @@ class StoreUpkeep:
         self._context, self._peers, self._store = context, peers, store
         self._trimmed = 0
         self._seals_from = float("-inf")
+        self._retention_at = context.now().mono + FIRST_RETENTION_S
 
     async def run(self) -> None:
         """Until cancelled."""
         while True:
             behind = False
             await self.measure()
-            with suppress(StoreError):  # the next write to the journal reports a store that fails
+            with suppress(StoreError, Conflict):  # the next write to the journal reports a store that fails
                 behind = await self._seal() | await self._trim()
+                await self._apply_retention()
             await self._context.ports.clock.sleep(BEHIND_EVERY_S if behind else EVERY_S)
 
     async def measure(self) -> None:
@@ -70,6 +74,13 @@ class StoreUpkeep:
             sentence = f"old journal entries are not compressed: {error}; `failover audit verify` tells more"
             context.notice("journal.trouble", sentence, about="seal")
             return False
+
+    async def _apply_retention(self) -> None:
+        context = self._context
+        if context.now().mono >= self._retention_at and not context.deciding and not context.runs_under_way():
+            self._retention_at = context.now().mono + retention.EVERY_S
+            at_most = self._trimmed if isinstance(self._store, Trimmable) else context.journal.head
+            await retention.apply_retention(context, self._store, at_most)
 
     async def _trim(self) -> bool:
         context, store = self._context, self._store

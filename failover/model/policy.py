@@ -224,6 +224,7 @@ class Fleet:
     probe_allow_cidrs: tuple[str, ...] = ()
     headroom_percent: float = 5.0
     dashboard_url: str = later("")
+    journal_retention_days: int | None = later(None)
     witnesses: tuple[ClusterName, ...] = later(())
 
     def cluster(self, name: ClusterName) -> ClusterEntry:

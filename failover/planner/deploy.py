@@ -4,7 +4,7 @@ It adds before it takes away (I10), and moves replicas between clusters only whe
 cannot be asked delays no other: it is owed its objects.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ClusterName
@@ -23,6 +23,7 @@ from failover.model.text import counted, some
 from failover.planner.division import Division, divide, notes_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.names import Outlook, duties_of
+from failover.planner.intended.versions import with_newer_version
 from failover.planner.losses import Targets
 from failover.planner.objects.cluster_work import wait_until_served, work_in_cluster
 from failover.planner.objects.holds import Holds, held_back, is_named, with_servers_down
@@ -58,28 +59,32 @@ def plan_deploy(
 ) -> list[ApplicationSteps]:
     """One part for each application. New replicas of all of them are placed together, because they share the room."""
     releases = {release.application: release for release in fleet.snapshot.releases}
-    known = {one.name: (one, releases[one.name]) for one in applications if one.name in releases}
+    refused = {one.name: refusal for one in applications if (refusal := _refusal(fleet, one, releases))}
+    known = {one.name: (one, releases[one.name]) for one in applications if one.name not in refused}
     readings = {name: _readings(fleet, release) for name, (_, release) in known.items()}
     holds = {name: held_back(fleet, one, release, readings[name]) for name, (one, release) in known.items()}
     divisions = divide(fleet, known, free, targets, holds)
     return [
         _part(fleet, *known[one.name], readings[one.name], divisions[one.name], holds[one.name])
         if one.name in known
-        else _without_manifests(one)
+        else ApplicationSteps(
+            plan=ApplicationPlan(application=one.name, mode=one.mode, left_out=refused[one.name])
+        )
         for one in applications
     ]
 
 
-def _without_manifests(application: Application) -> ApplicationSteps:
-    refusal = Refusal(
-        code="no-manifests",
-        sentence=f"{application.name} has no manifests that can be deployed: see `failover validate`",
-        application=application.name,
-        overridable=False,
-    )
-    return ApplicationSteps(
-        plan=ApplicationPlan(application=application.name, mode=application.mode, left_out=refusal)
-    )
+def _refusal(fleet: FleetView, application: Application, with_release: Collection[str]) -> Refusal | None:
+    name, request = application.name, fleet.request
+    if name not in with_release:
+        sentence = f"{name} has no manifests that can be deployed: see `failover validate`"
+        return Refusal(code="no-manifests", sentence=sentence, application=name, overridable=False)
+    if not (request.by_person or request.creates_only) and (newer := with_newer_version(fleet, application)):
+        sentence = (
+            f"{some(newer)} got a version of {name} after the store's backup, which this would take back"
+        )
+        return Refusal(code="version", sentence=sentence, application=name, overridable=False)
+    return None
 
 
 # -- one application ---------------------------------------------------------------------------------------------------

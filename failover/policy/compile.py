@@ -235,6 +235,7 @@ def compile_fleet(item: Parsed) -> Fleet:
         probe_allow_cidrs=tuple(spec.probes.allow_cidrs),
         headroom_percent=float(spec.headroom),
         dashboard_url=spec.dashboard_url.rstrip("/"),
+        journal_retention_days=spec.journal_retention_days,
         witnesses=tuple(ClusterName(name) for name in sorted(set(spec.witnesses))),
     )
 

@@ -310,6 +310,12 @@ class FleetSpec(Document):
         strict=False,
         description="Percent of a cluster's free resources that plans leave unused, because free room is spread over nodes.",
     )
+    journal_retention_days: int | None = Field(
+        None,
+        ge=30,
+        le=36_500,
+        description="Journal entries older than this are deleted, segment by segment. Default: nothing is ever deleted.",
+    )
     dashboard_url: Line = Field(
         "",
         max_length=500,

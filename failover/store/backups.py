@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TypeVar
 
-from failover.execution.runs.hash_chain import genesis, verify
+from failover.execution.runs.hash_chain import ChainCheck, genesis, verify
 from failover.model.errors import StoreDoubt, StoreUnavailable, UsageError
 from failover.model.text import one_line
 from failover.store import segments
@@ -26,6 +26,7 @@ from failover.store.opening import (
     transaction,
     translated,
 )
+from failover.store.retention import begin_after
 from failover.store.schema import FILE_NAME
 from failover.store.segments import Segment, keep_segment, one_moment, unpacked
 
@@ -59,12 +60,10 @@ def verified_head(directory: Path) -> int:
         refuse_newer(store, directory)
         if (found := store.execute("PRAGMA quick_check(1)").fetchone()[0]) != "ok":
             raise StoreDoubt(f"its file is damaged: {one_line(found)}")
-        head, digest = 0, genesis(install_id_of(store))
-        while lines := segments.select_lines(store, head, None, PAGE):
-            if fault := verify(lines, first_previous=digest, first_sequence=head + 1):
-                raise StoreDoubt(f"its journal is damaged: {fault.sentence}")
-            head, digest = lines[-1].sequence, lines[-1].hash
-        return head
+        chain = ChainCheck(install_id_of(store))
+        if fault := chain.fault_in(lambda after: segments.select_lines(store, after, None, PAGE)):
+            raise StoreDoubt(f"its journal is damaged: {fault}")
+        return chain.head
 
     return read_from(directory, check)
 
@@ -139,6 +138,10 @@ def _write_journal(
     last, digest = 0, genesis(contents.install_id)
     while last < contents.head:
         segment = segment_after(last)
+        if segment is not None and segment.is_deleted and last < segment.last < contents.head:
+            begin_after(store, segment, genesis(contents.install_id))
+            last, digest = segment.last, segment.hash
+            continue
         lines = [one for one in unpacked(segment) if last < one.sequence <= contents.head] if segment else []
         if segment is None or not lines:
             raise StoreDoubt(f"the controller no longer has journal entry {last + 1}")

@@ -6,6 +6,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -22,8 +23,9 @@ from failover.store.opening import (
     refuse_newer,
     transaction,
 )
+from failover.store.retention import begin_after, delete_until, expired_until
 from failover.store.schema import ATTACHED_KEY, COPY_FILE, COPY_ID, COPY_STATE_KEY
-from failover.store.segments import seal_oldest, sealed_end
+from failover.store.segments import Segment, seal_oldest, sealed_end
 
 T = TypeVar("T")
 Document = tuple[str, int, str]
@@ -31,7 +33,7 @@ Document = tuple[str, int, str]
 
 
 class LocalCopy:
-    """Its methods raise StoreError. Its journal only grows."""
+    """Its methods raise StoreError."""
 
     def __init__(self, directory: Path) -> None:
         self.path = directory / COPY_FILE
@@ -81,6 +83,16 @@ class LocalCopy:
 
     async def seal(self) -> bool:
         return await seal_oldest(self.run, self._write)
+
+    async def expired_until(self, before: datetime, at_most: int) -> int:
+        return await self.run(lambda database: expired_until(database, before, at_most))
+
+    async def delete_until(self, until: int) -> None:
+        await self._write(lambda database: delete_until(database, until))
+
+    async def begin_after(self, deleted: Segment) -> None:
+        """For a copy that lacks entries which the other controllers have deleted."""
+        await self._write(lambda database: begin_after(database, deleted, genesis(install_id_of(database))))
 
     async def sealed_until(self) -> int:
         return (await self.run(sealed_end))[0]
@@ -166,4 +178,4 @@ def _is_copy(database: sqlite3.Connection) -> bool:
 
 def _head(database: sqlite3.Connection) -> tuple[int, str]:
     row = database.execute("SELECT sequence, hash FROM journal ORDER BY sequence DESC LIMIT 1").fetchone()
-    return (int(row[0]), str(row[1])) if row else (0, "")
+    return (int(row[0]), str(row[1])) if row else sealed_end(database)

@@ -40,6 +40,11 @@ class Segment:
     hash: str
     data: bytes
 
+    @property
+    def is_deleted(self) -> bool:
+        """Whether it only stands for the entries that a retention has deleted."""
+        return self.first == 1 and not self.data
+
 
 def packed(lines: Sequence[Line]) -> Segment:
     """Raises StoreDoubt if the lines break the hash chain, or do not come back from the segment."""
@@ -56,6 +61,8 @@ def packed(lines: Sequence[Line]) -> Segment:
 @lru_cache(maxsize=1)  # readers ask for smaller pages than a segment
 def unpacked(segment: Segment) -> tuple[Line, ...]:
     """Raises StoreDoubt."""
+    if segment.is_deleted:
+        return ()
     lines, previous = list[Line](), segment.previous_hash
     try:
         for number, (epoch, at, run, text) in enumerate(

@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -30,6 +31,7 @@ from failover.store.opening import (
     transaction,
 )
 from failover.store.processes import identity, provably_gone
+from failover.store.retention import delete_until, expired_until
 from failover.store.schema import FILE_NAME
 from failover.store.segments import seal_oldest, sealed_end, select_lines
 
@@ -189,14 +191,22 @@ class SQLiteStore:
         return await self._read(lambda: volume_of(self._for_reading, self._path.parent))
 
     async def seal(self) -> bool:
-        def write(work: Callable[[sqlite3.Connection], object]) -> None:
+        return await seal_oldest(
+            lambda work: self._read(lambda: work(self._for_reading)), self._change_segments
+        )
+
+    async def _change_segments(self, work: Callable[[sqlite3.Connection], object]) -> None:
+        def write() -> None:
             with transaction(self._for_writing):
                 work(self._for_writing)
 
-        return await seal_oldest(
-            lambda work: self._read(lambda: work(self._for_reading)),
-            lambda work: self._write(lambda: write(work)),
-        )
+        await self._write(write)
+
+    async def expired_until(self, before: datetime, at_most: int) -> int:
+        return await self._read(lambda: expired_until(self._for_reading, before, at_most))
+
+    async def delete_until(self, until: int) -> None:
+        await self._change_segments(lambda database: delete_until(database, until))
 
     async def sealed_until(self) -> int:
         return await self._read(lambda: sealed_end(self._for_reading)[0])

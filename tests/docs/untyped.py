@@ -40,9 +40,10 @@ RUN_ELSEWHERE = {
         "failover install east west third --image registry.example/failover:0.2",
         "failover join east west onprem --endpoint service/ingress-nginx/ingress-nginx-controller",
     ),
-    "It needs an installation. tests/install types the first, and tests/etcd the second with other names.": (
+    "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
-        "failover store copy backup ~/.local/state/failover",
+        "failover install --restore backup",
+        "failover rotate-tokens",
     ),
     "It copies an image between two registries on the internet.": (
         "skopeo copy --all docker://gcr.io/etcd-development/etcd:v3.6.8 docker://registry.example/etcd:v3.6.8",

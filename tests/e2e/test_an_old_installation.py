@@ -66,7 +66,10 @@ def install_the_earlier_release(fleet: Fleet) -> None:
         rto="3m",
     )
     write_pages(fleet, 1)
-    policies.add_document(rig, "Application", "pages", {"manifests": "../pages"})
+    placement = [{"cluster": name} for name in REGIONS]
+    policies.add_document(
+        rig, "Application", "pages", {"manifests": "../pages", "placement": placement, "onShortage": "hold"}
+    )
     user.type(f"failover join {CONTEXTS}")
     fleet.laptop.write("values.yaml", json.dumps(CHART_VALUES))
     options = f"--image {EARLIER_IMAGE} --values values.yaml {policies.REFERENCE_OPTIONS} {PATIENTLY}"

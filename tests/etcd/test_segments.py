@@ -2,6 +2,8 @@
 
 import asyncio
 import shutil
+import signal
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -26,7 +28,7 @@ from tests.promises.test_segments import STORES, copy_of
 from tests.servers.etcd import Etcd, running_etcd
 from tests.store.conftest import mounted
 from tests.store.test_full_disk_under_a_controller import fill
-from tests.store.test_segments import seal_all, verified, with_small_segments, write
+from tests.store.test_segments import KILLED_SEALER, SEALING, seal_all, verified, with_small_segments, write
 from tests.store.worlds import lead, said
 
 CLOCK = SystemClock()
@@ -127,6 +129,43 @@ async def test_a_store_of_an_earlier_release_is_whole_after_its_trim(
         await write_and_trim(north, 0)
         await (await EtcdStore.open(address, tmp_path / "west", CLOCK)).close()
     assert verified(tmp_path / "west") == verified(tmp_path / "north") == before
+
+
+@pytest.mark.parametrize("statement", SEALING)
+@pytest.mark.parametrize("name", STORES)
+async def test_a_kill_while_a_copy_is_migrated_or_sealed_loses_nothing(
+    name: str, statement: str, etcd: Etcd, tmp_path: Path
+) -> None:
+    address, north = etcd.address(tmp_path.name), tmp_path / "north"
+    before = verified(copy_of(name, tmp_path / "old"))
+    await to_etcd(tmp_path / "old", address, CLOCK)
+    await (await EtcdStore.open(address, north, CLOCK)).close()
+    sealer = await asyncio.create_subprocess_exec(sys.executable, "-c", KILLED_SEALER, north, statement)
+    assert await sealer.wait() == -signal.SIGKILL
+    assert verified(north) == before
+    async with following(address, north) as store:
+        await write_and_trim(store, 0)
+        await (await EtcdStore.open(address, tmp_path / "west", CLOCK)).close()
+    assert verified(tmp_path / "west") == verified(north) == before
+
+
+@pytest.mark.parametrize("known", [0, 13], ids=["an empty volume", "a long absence"])
+async def test_a_controller_joins_a_journal_whose_beginning_was_deleted(
+    known: int, etcd: Etcd, tmp_path: Path
+) -> None:
+    address = etcd.address(tmp_path.name)
+    async with following(address, tmp_path / "north") as north:
+        if known:
+            await write_and_trim(north, known)
+            await (await EtcdStore.open(address, tmp_path / "west", CLOCK)).close()
+        await write_and_trim(north, 58 - known)
+        kept = await north.entries(after=30)
+        await north.delete_until(30)
+        async with following(address, tmp_path / "west") as west:
+            assert await west.entries() == kept
+    await to_etcd(tmp_path / "west", moved := etcd.address(f"{tmp_path.name}-moved"), CLOCK)
+    async with following(moved, tmp_path / "south") as south:
+        assert await south.entries() == kept
 
 
 async def test_segments_survive_a_detach_and_an_attach(etcd: Etcd, tmp_path: Path) -> None:

@@ -23,18 +23,32 @@ from failover.store.segments import next_segment
 from failover.store.sqlite import SQLiteStore
 from tests.store.worlds import lead, said
 
+SEALING = (
+    "CREATE TABLE segment_runs",
+    "DELETE FROM journal",
+    "INSERT INTO segments",
+    "INSERT INTO segment_runs",
+    "COMMIT",
+)
+"""The statements of the first sealing, which also migrates the file."""
 KILLED_SEALER = """
 import asyncio, os, signal, sys
 from pathlib import Path
 from failover.controller.clock import SystemClock
 from failover.store import segments
+from failover.store.local_copy import LocalCopy
 from failover.store.sqlite import SQLiteStore
 
 async def main():
     segments.RECENT_ENTRIES, segments.SEGMENT_ENTRIES = 5, 10
-    store = await SQLiteStore.open(Path(sys.argv[1]), SystemClock())
-    store._writer.execute("PRAGMA cache_size = 1")  # so that the unfinished transaction reaches the disk
-    store._writer.set_trace_callback(lambda sql: sql.startswith(sys.argv[2]) and os.kill(os.getpid(), signal.SIGKILL))
+    def arm(database):
+        database.execute("PRAGMA cache_size = 1")  # so that the unfinished transaction reaches the disk
+        database.set_trace_callback(lambda sql: sql.startswith(sys.argv[2]) and os.kill(os.getpid(), signal.SIGKILL))
+
+    if Path(sys.argv[1], "copy.db").exists():
+        await (store := LocalCopy(Path(sys.argv[1]))).run(arm)
+    else:
+        arm((store := await SQLiteStore.open(Path(sys.argv[1]), SystemClock()))._writer)
     await store.seal()
 
 asyncio.run(main())
@@ -106,16 +120,7 @@ async def test_every_page_and_every_run_reads_as_before(tmp_path: Path) -> None:
     assert len(verified(tmp_path / "backup")) == 61
 
 
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "CREATE TABLE segment_runs",
-        "DELETE FROM journal",
-        "INSERT INTO segments",
-        "INSERT INTO segment_runs",
-        "COMMIT",
-    ],
-)
+@pytest.mark.parametrize("statement", SEALING)
 async def test_a_kill_during_the_migration_or_the_sealing_loses_nothing(
     statement: str, tmp_path: Path
 ) -> None:

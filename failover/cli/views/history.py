@@ -201,20 +201,35 @@ def _seconds(value: float | None) -> str:
 
 def verify_chain(place: Place, anchors: list[str]) -> None:
     """The whole chain, and that every anchor `SEQUENCE:HASH` noted elsewhere is still in it. Raises Stop at the first fault."""
-    from failover.execution.runs.hash_chain import Line, genesis, verify, verify_anchors
+    from failover.execution.runs.hash_chain import ChainCheck, Line, verify_anchors
 
     noted = [_anchor(text) for text in anchors]
     wanted, anchored = dict(noted), list[Line]()
     with place.reader() as reader:
-        head, digest, fault = 0, genesis(reader.install_id()), None
-        while fault is None and (page := reader.entries(after=head, limit=PAGE)):
-            lines = [Line(**{key: item for key, item in row.items() if key != "entry"}) for row in page]
-            fault = verify(lines, first_previous=digest, first_sequence=head + 1)
-            anchored += (one for one in lines if one.sequence in wanted)
-            head, digest = lines[-1].sequence, lines[-1].hash
-    if (fault := fault or verify_anchors(anchored, noted)) is not None:
+
+        def page_after(after: int) -> list[Line]:
+            rows = reader.entries(after=after, limit=PAGE)
+            lines = [Line(**{key: item for key, item in row.items() if key != "entry"}) for row in rows]
+            anchored.extend(one for one in lines if one.sequence in wanted)
+            return lines
+
+        chain = ChainCheck(reader.install_id())
+        if sentence := chain.fault_in(page_after):
+            raise Stop(exit_codes.ERROR, sentence)
+    if gone := [sequence for sequence in wanted if sequence <= chain.deleted and chain.deleted]:
+        raise Stop(
+            exit_codes.ERROR,
+            f"the anchor at entry {gone[0]} cannot be checked: the retention has deleted that entry",
+        )
+    if (fault := verify_anchors(anchored, noted)) is not None:
         raise Stop(exit_codes.ERROR, fault.sentence)
-    render.line(f"{head} entries, the chain holds" + (f" and {len(noted)} anchors stand" if noted else ""))
+    head, digest = chain.head, chain.hash
+    render.line(
+        f"{head - chain.deleted} entries, the chain holds"
+        + (f" and {len(noted)} anchors stand" if noted else "")
+    )
+    if chain.deleted:
+        render.line(f"the retention has deleted the {chain.deleted} entries before them, as the journal says")
     if head:
         render.line(f"head {head}:{digest}")
         render.print_message(

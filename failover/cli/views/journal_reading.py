@@ -20,9 +20,10 @@ def newest_first(reader: "StoreReader") -> "Iterator[JournalEntry]":
     """All entries. Raises NoStore."""
     for end in range(reader.head()[0], 0, -PAGE):
         after = max(0, end - PAGE)
-        yield from (
-            one for one in reversed(page_in(reader, after=after, limit=end - after)) if one.sequence <= end
-        )
+        page = page_in(reader, after=after, limit=end - after)
+        yield from (one for one in reversed(page) if one.sequence <= end)
+        if page and page[0].sequence > after + 1:  # a retention has deleted the rest
+            return
 
 
 def pages_after(reader: "StoreReader", after: int) -> "Iterator[list[JournalEntry]]":
@@ -66,6 +67,8 @@ def journal_state(reader: "StoreReader") -> "JournalState":
 
     state = _checkpoint(reader) or JournalState()
     for page in pages_after(reader, state.head):
+        if page[0].sequence > state.head + 1:
+            raise NoStore("the journal's first entries are deleted, and its checkpoint cannot be read")
         state.apply(page)
         for run in [one for one in state.runs.values() if one.state.final][:-RUNS_KEPT]:
             if not any(isinstance(step, ChangeRecordsStep) for step in run.plan.steps):

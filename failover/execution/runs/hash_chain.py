@@ -6,15 +6,16 @@ written, so that a later version with more fields still verifies older entries.
 
 import hashlib
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC
 
 from failover.model.codec import canonical_json
-from failover.model.journal import JournalEntry
+from failover.model.journal import JournalEntry, PersonSaid
 
 PIECE = 65_536
 """Characters of an entry's text that are hashed at once."""
+RETENTION_VERB = "retention"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -127,3 +128,36 @@ def _missing(wanted: dict[int, str], found: dict[int, str]) -> Iterator[ChainFau
                 f"entry {sequence} was noted elsewhere as {wanted[sequence][:12]}: the journal was rewritten"
             )
             yield ChainFault(sequence=sequence, sentence=sentence)
+
+
+class ChainCheck:
+    """Verifies a whole journal, page by page. `deleted`: the number of first entries that it lacks."""
+
+    def __init__(self, install_id: str) -> None:
+        self.head, self.hash, self.deleted = 0, genesis(install_id), 0
+
+    def fault_in(self, page_after: Callable[[int], Sequence[Line]]) -> str:
+        """Returns "" if the chain holds. Its first entries may be missing only if a later one says that a retention deleted them."""
+        excused = 0
+        while lines := page_after(self.head):
+            if not self.head and lines[0].sequence > 1:
+                self.head = self.deleted = lines[0].sequence - 1
+                self.hash = lines[0].previous_hash
+            if fault := verify(lines, first_previous=self.hash, first_sequence=self.head + 1):
+                return fault.sentence
+            self.head, self.hash = lines[-1].sequence, lines[-1].hash
+            excused = max([excused, *map(_deleted_by, lines if self.deleted else ())])
+        return (
+            f"entries {excused + 1} to {self.deleted} are missing, and no retention has deleted them"
+            if self.deleted > excused
+            else ""
+        )
+
+
+def _deleted_by(line: Line) -> int:
+    said = json.loads(line.text) if not line.run and RETENTION_VERB in line.text else {}
+    return (
+        int(said["target"])
+        if (said.get("kind"), said.get("verb")) == (PersonSaid.kind, RETENTION_VERB)
+        else 0
+    )

@@ -112,7 +112,8 @@ async def upload(keys: Keyspace, source: sqlite3.Connection, mark: bytes) -> Hea
             raise StoreDoubt(
                 f"the source's journal is damaged: entry {segment.first} does not follow entry {last}"
             )
-        last, digest = segment.last, unpacked(segment)[-1].hash
+        unpacked(segment)
+        last, digest = segment.last, segment.hash
         _, operations = await keys.writing(numbered(keys.segments, last), text_of_segment(segment))
         await keys.filling(mark, [*operations, put(keys.trimmed, b"%d" % last)])
     while page := select_lines(source, last, None, LINES_A_TRANSACTION):

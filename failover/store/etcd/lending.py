@@ -21,7 +21,10 @@ async def borrow(keys: Keyspace, copy: LocalCopy, until: int) -> None:
     """Afterwards the copy has all entries up to this one. Raises StoreError."""
     while (head := (await copy.standing())[1]) < until:
         segment, asked = await _await_segment(keys, head, until)
-        await copy.add_lines(await asyncio.to_thread(unpacked, segment))
+        if segment.is_deleted:
+            await copy.begin_after(segment)
+        else:
+            await copy.add_lines(await asyncio.to_thread(unpacked, segment))
         if asked:  # one that `store copy` has uploaded stays for the other controllers
             await keys.client.txn(
                 [delete(numbered(keys.wanted, head)), *keys.deleting(numbered(keys.segments, segment.last))]

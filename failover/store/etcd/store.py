@@ -114,6 +114,12 @@ class EtcdStore:
     async def seal(self) -> bool:
         return await self._copy.seal()
 
+    async def expired_until(self, before: datetime, at_most: int) -> int:
+        return await self._copy.expired_until(before, at_most)
+
+    async def delete_until(self, until: int) -> None:
+        await self._copy.delete_until(until)
+
     async def sealed_until(self) -> int:
         return await self._copy.sealed_until()
 

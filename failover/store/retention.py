@@ -1,0 +1,56 @@
+"""Deletes the oldest segments. One empty segment takes their place, and keeps the hash with which the chain goes on."""
+
+import sqlite3
+from datetime import datetime
+
+from failover.model.errors import StoreDoubt
+from failover.store.schema import SCHEMA_VERSION, migrate
+from failover.store.segments import Segment, segment_after, unpacked
+
+SEGMENTS_AT_ONCE = 10
+"""So a clock that is wrong for an hour does not cost the whole journal."""
+
+
+def deleted_until(connection: sqlite3.Connection) -> tuple[int, str]:
+    """(sequence, hash) of the last deleted entry; (0, "") if the journal is whole."""
+    oldest = segment_after(connection, 0)
+    return (oldest.last, oldest.hash) if oldest is not None and oldest.is_deleted else (0, "")
+
+
+def expired_until(connection: sqlite3.Connection, before: datetime, at_most: int) -> int:
+    """The end of the next few segments whose entries are all older than `before`; 0 if there is none. Raises StoreDoubt."""
+    after, found = deleted_until(connection)[0], 0
+    for _ in range(SEGMENTS_AT_ONCE):
+        segment = segment_after(connection, found or after)
+        if segment is None or segment.last > at_most:
+            break
+        if max(datetime.fromisoformat(one.at) for one in unpacked(segment)) >= before:
+            break
+        found = segment.last
+    return found
+
+
+def delete_until(connection: sqlite3.Connection, until: int) -> None:
+    """Deletes the segments that end at this entry or before it, inside the caller's transaction."""
+    oldest = segment_after(connection, 0)
+    if oldest is None:
+        return
+    last = connection.execute(
+        "SELECT last, hash FROM segments WHERE last <= ? ORDER BY last DESC LIMIT 1", (until,)
+    ).fetchone()
+    if last is not None and last[0] > deleted_until(connection)[0]:
+        begin_after(connection, Segment(1, last[0], oldest.previous_hash, last[1], b""), oldest.previous_hash)
+
+
+def begin_after(connection: sqlite3.Connection, deleted: Segment, genesis: str) -> None:
+    """Puts the empty segment in the place of all entries up to its last, inside the caller's transaction. Raises StoreDoubt."""
+    if (deleted.first, deleted.previous_hash) != (1, genesis):
+        raise StoreDoubt("the journal does not begin with this installation's first entry")
+    migrate(connection, SCHEMA_VERSION)
+    connection.execute("DELETE FROM journal WHERE sequence <= ?", (deleted.last,))
+    connection.execute("DELETE FROM segments WHERE last <= ?", (deleted.last,))
+    connection.execute("DELETE FROM segment_runs WHERE last <= ?", (deleted.last,))
+    connection.execute(
+        "INSERT INTO segments (first, last, previous_hash, hash, data) VALUES (1, ?, ?, ?, X'')",
+        (deleted.last, genesis, deleted.hash),
+    )

@@ -1,0 +1,1 @@
+"""A month of an ordinary team, in virtual time."""
