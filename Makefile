@@ -59,7 +59,7 @@ test-slow: test-servers # tests with real servers, labs, and tests that compute 
 
 # The rig's tests come last and alone. With PYTEST_ARGS one of the two runs may select no test, which pytest reports as 5.
 test-long: export FAILOVER_REQUIRE_SERVERS := 1
-test-long: $(STAMP) ## what does not fit into CI: runbooks, crash points, mutants, 260 seeds, installations, `make e2e`; fails without a server
+test-long: $(STAMP) ## what does not fit into CI: runbooks, crash points, mutants, the corpus, 260 seeds, a soak, installations, `make e2e`; fails without a server
 	$(BIN)/python -m tests.servers.install --long
 	$(PYTEST) --suite long; long=$$?; $(PYTEST_ALONE) --suite nodes; [[ $$long$$? =~ ^($(if $(PYTEST_ARGS),05|50|)00)$$ ]]
 	$(if $(PYTEST_ARGS),,$(MAKE) --no-print-directory simulate SEEDS=1..200)

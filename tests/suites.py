@@ -20,7 +20,6 @@ class Suite(StrEnum):
 
 
 _SCENARIO = "lab/test_scenarios.py::test_a_scenario_ends_as_expected_and_prints_one_report"
-_STORY = "simulation/test_seeds.py::test_what_once_failed_holds"
 _CHURN = "kube/test_following.py::test_after_churn_and_every_fault_the_table_equals_a_list"
 
 LONG = (
@@ -36,14 +35,18 @@ LONG = (
     "etcd/test_fitness.py",
     "etcd/test_pages_with_three_controllers.py",
     "federation/test_clouds.py::test_clusters_of_clouds",
-    "federation/test_session.py::test_a_fleet_begins_in_the_lab",
+    "federation/test_members.py::test_a_fleet_begins_grows_and_loses_a_member",
+    "federation/test_session.py::test_a_fleet_begins_",
     "install/test_choices.py",
     "install/test_parts.py",
+    "lab/test_policies_followed.py::test_no_file_ends_a_controller",
     *(f"{_CHURN}[{server}]" for server in ("lab", "older")),
     _SCENARIO,
     "planner/placement/test_preferences.py",
     "planner/placement/test_properties.py::test_the_same_problem_in_another_order",
     "planner/placement/test_repack.py::test_what_comes_before_the_number_placed",
+    "remote/test_consequences.py::test_a_rename_is_refused",
+    "remote/test_exactly_once.py::test_each_command_takes_effect_once",
     "remote/test_pushing.py::test_a_rollback_keeps_users",
     "remote/test_switch_commands.py",
     "remote/test_zone_commands.py::test_a_viewer_discovers_a_name",
@@ -53,10 +56,7 @@ LONG = (
     "simulation/test_databases.py::test_a_crash_at_any_point",
     "simulation/test_oracles_bite.py",
     "simulation/test_seeds.py::test_a_world_that_lasts_longer",
-    *(
-        f"{_STORY}[{seed}-"
-        for seed in (1104, 175727837, 175730087, 377602802, 377603826, 559195654, 662904215, 713548541)
-    ),
+    "simulation/test_seeds.py::test_what_once_failed_holds",
 )
 NODES = ("e2e/", "install/")
 LABS = (
@@ -104,7 +104,6 @@ COMPUTE_FOR_LONG = (
     "quality/",
     "simulation/replicated/",
     "simulation/test_scenarios.py",
-    _STORY,
 )
 QUICK = (
     "docs/test_pages.py::test_every_",

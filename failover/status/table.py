@@ -197,7 +197,7 @@ TABLE: Mapping[str, Kind] = {
     "kubeconfig-unreadable": _blind_spot(WARN, "the kubeconfig of {subjects} cannot be read any more"),
     "key-unreadable": _blind_spot(WARN, "the key of DNS zone {subjects} cannot be read any more"),
     "credentials-end": _blind_spot(WARN, "the credentials for {subjects} end soon"),
-    "zone-credentials-end": _blind_spot(PAGE, "the credentials for DNS zone {subjects} end soon"),
+    "zone-credentials-end": _blind_spot(WARN, "the credentials for DNS zone {subjects} end soon"),
     "user-token-ends": Kind(WARN, Rank.NONE, NOTE, "rotate-credentials", "the token of user {subjects} ends"),
     "same-cluster": _blind_spot(WARN, "cluster {subjects} is in the policy twice"),
     "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent"),

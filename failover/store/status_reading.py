@@ -91,5 +91,6 @@ def page_in(
             after = row["sequence"]
     except ValueError as error:
         place = f"the entry after {after} of the journal cannot be read"
-        raise NoStore(f"{place}: {error}; `failover audit verify` checks the chain") from None
+        advice = "If a newer release wrote it, use that release. Otherwise `failover audit verify` checks the chain"
+        raise NoStore(f"{place}: {error}. {advice}") from None
     return entries

@@ -51,6 +51,11 @@ def user(fleet: Fleet) -> Installation:
 def install_the_earlier_release(fleet: Fleet) -> None:
     rig, user = fleet.rig, Installation(fleet.rig)
     user.type(f"failover init {CONTEXTS} --fleet prod")
+    write_pages(fleet, 1)
+    placement = [{"cluster": name} for name in REGIONS]
+    policies.add_document(
+        rig, "Application", "pages", {"manifests": "pages", "placement": placement, "onShortage": "hold"}
+    )
     user.type(f"failover join {CONTEXTS} --endpoint {INGRESS_SERVICE}")
     policies.add_zone(rig)
     policies.add_pager(rig)
@@ -65,12 +70,6 @@ def install_the_earlier_release(fleet: Fleet) -> None:
         probe={"serverName": SHOP, "host": SHOP, "caFile": "../shop-ca.pem"},
         rto="3m",
     )
-    write_pages(fleet, 1)
-    placement = [{"cluster": name} for name in REGIONS]
-    policies.add_document(
-        rig, "Application", "pages", {"manifests": "../pages", "placement": placement, "onShortage": "hold"}
-    )
-    user.type(f"failover join {CONTEXTS}")
     fleet.laptop.write("values.yaml", json.dumps(CHART_VALUES))
     options = f"--image {EARLIER_IMAGE} --values values.yaml {policies.REFERENCE_OPTIONS} {PATIENTLY}"
     user.type(f"failover install {CONTEXTS} {options} --yes")
@@ -79,7 +78,7 @@ def install_the_earlier_release(fleet: Fleet) -> None:
 
 
 def write_pages(fleet: Fleet, version: int) -> None:
-    fleet.laptop.write("pages/pages.yaml", PAGES.format(version))
+    fleet.laptop.write("policies/pages/pages.yaml", PAGES.format(version))
 
 
 def versions_of_pages(fleet: Fleet) -> set[str]:

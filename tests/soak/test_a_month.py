@@ -36,23 +36,23 @@ from tests.support.policies import NAME, WEB, policy
 from tests.support.twin_fleet import Log, TwinFleet
 
 DAYS, DEPLOYS_A_DAY, DAY_OF_THE_LOSS = 30, 30, 8
-DAY_S, QUIET_S = 86400.0, 30.0
+DAY_S, QUIET_S = 86400.0, 180.0
 TIMING = Timing(
-    interval_s=60.0,
+    interval_s=180.0,
     timeout_s=10.0,
-    confirm_s=180.0,
-    confirm_without_dissent_s=180.0,
-    inventory_interval_s=120.0,
+    confirm_s=600.0,
+    confirm_without_dissent_s=600.0,
+    inventory_interval_s=180.0,
     inventory_max_age_s=600.0,
-    lease_s=300.0,
-    lease_renew_s=60.0,
+    lease_s=900.0,
+    lease_renew_s=180.0,
 )
 """Slow, because a virtual second costs what its probes cost."""
 DRILL = Drill(name="monthly", domains=("region/west",), how=How.REGION, hold_s=300.0, cron="0 20 12 * *")
 
 
 class DozingClock(VirtualClock):
-    """While no run is open, loops that poll several times a second turn twice a minute."""
+    """While no run is open, loops that poll several times a second turn every three minutes."""
 
     controller: Controller | None = None
 
@@ -104,10 +104,10 @@ class Team(SiteFleet):
     async def lose_north(self) -> None:
         fleet = self.fleet
         fleet.kill_cluster("north-1")
-        await fleet.until(lambda: len(fleet.addresses("example-test", NAME)) == 2, seconds=1800, step=10)
+        await fleet.until(lambda: len(fleet.addresses("example-test", NAME)) == 2, seconds=3600, step=10)
         await fleet.clock.sleep(1800)
         fleet.revive_cluster("north-1")
-        await fleet.clock.sleep(2 * TIMING.stable_s)
+        await fleet.clock.sleep(3 * TIMING.stable_s)
         await self.finish(kind="failback", domain="region/north", applications=[])
 
     def measured(self, state: Path) -> Day:
@@ -131,7 +131,7 @@ class Team(SiteFleet):
 
 
 async def play_the_month(state: Path) -> list[Day]:
-    base, clock = policy(timing=TIMING), DozingClock()
+    base, clock = policy(timing=TIMING), VirtualClock()
     names = tuple(one.name for one in base.fleet.clusters)
     applications = (*base.applications, site(names, Mode.AUTO, Writers.MANY))
     fleet = TwinFleet(replace(base, applications=applications, drills=(DRILL,)), clock, seed=1)
@@ -142,9 +142,10 @@ async def play_the_month(state: Path) -> list[Day]:
     for zone in fleet.zones.values():
         zone.set_records(RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=addresses))
     store = await SQLiteStore.open(state, clock)
-    controller = clock.controller = fleet.boot(store)
+    dozing = DozingClock()
+    controller = dozing.controller = fleet.boot(store, clock=dozing)
     fleet.start_vantages()
-    await clock.sleep(900)
+    await clock.sleep(3600)
     loops = [asyncio.ensure_future(one) for one in (controller.calendar.run(), *controller.standby_loops())]
     team, days = Team(fleet), []
     for day in range(1, DAYS + 1):

@@ -22,10 +22,11 @@ def ending_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
                 remedy="Set a later `expires` in that User, or remove the User, and push the policy.",
             )
     for zone in (one for one in policy.zones if one.credentials_expire):
-        if ending(date.fromisoformat(zone.credentials_expire) - now.date()) is Ending.PAGES:
+        if level := ending(date.fromisoformat(zone.credentials_expire) - now.date()):
             yield Cause(
                 code="zone-credentials-end",
                 subject=zone.name,
                 sentence=f"DNS zone {zone.name}: {expiry(zone.credentials_expire, now.date())[0]}",
                 remedy="Without them no record can change. Give the controllers new ones, and set `credentialsExpire` to their end.",
+                page=level is Ending.PAGES,
             )

@@ -5,11 +5,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from failover.controller.app import Controller
 from failover.controller.status.survivability import survivability_row
+from failover.kube import AccessWarning
 from failover.lab.virtual import run_virtual
 from failover.model.errors import LocalFault
-from failover.model.ids import DomainKind
+from failover.model.ids import ClusterName, DomainKind
 from failover.model.inventory import RightProblem
 from failover.model.notifier import Notifier, NotifierType
 from failover.model.policy import Policy
@@ -101,6 +104,26 @@ def play(story: Story, folder: Path, **changes: Any) -> None:
         assert [line for line in world.log.lines if " defect " in line] == []
 
     run_virtual(played())
+
+
+@pytest.mark.parametrize("pages", [False, True])
+def test_the_end_of_a_standbys_credentials_warns_and_then_pages(pages: bool, tmp_path: Path) -> None:
+    async def story(world: ThreeControllers) -> None:
+        ending = AccessWarning(
+            code="credentials-end",
+            cluster=ClusterName("west-1"),
+            sentence="its token ends",
+            remedy="",
+            page=pages,
+        )
+        world.running["south"][0].ports.access_warnings = (ending,)
+        await world.until(lambda: warnings(world), seconds=60, step=1)
+        found = conditions_of(leader(world).status(), world.clock.now().wall.timestamp())
+        assert [(one.severity.value, one.sentence) for one in found if one.code == "controller-unfit"] == [
+            ("page" if pages else "warn", "Controller south: its token ends.")
+        ]
+
+    play(story, tmp_path)
 
 
 def test_a_standby_without_dns_credentials_is_named_and_the_other_one_moves_the_names(tmp_path: Path) -> None:
