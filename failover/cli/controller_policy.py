@@ -1,7 +1,7 @@
 """Gives `failover run` its first policy: from a folder, or from the store."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 from random import SystemRandom
@@ -114,7 +114,13 @@ async def require_no_pushed_policy(store: Store, state: Path, log: Callable[[str
 
 
 async def store_policy(
-    store: Store, folder: Path, reason: str, validate: Callable[[Bundle], LoadResult], *, number: int
+    store: Store,
+    folder: Path,
+    reason: str,
+    validate: Callable[[Bundle], LoadResult],
+    *,
+    number: int,
+    revoked: Collection[str] = (),
 ) -> None:
     """Stores a folder as this revision, while no controller acts. Raises PolicyError, StoreError, Conflict, UsageError."""
     result, releases = load_rendered(folder, elsewhere=True), Releases()
@@ -124,6 +130,11 @@ async def store_policy(
     bundle = bundle_of(result, folder, releases.key)
     generation = validate(bundle).policy.generation
     revision = Revision(
-        number=number, by=actor(), at=SystemClock().now().wall, reason=reason, generation=generation
+        number=number,
+        by=actor(),
+        at=SystemClock().now().wall,
+        reason=reason,
+        generation=generation,
+        revoked=tuple(sorted(revoked)),
     )
     await save_revision(store, bundle, revision, None)

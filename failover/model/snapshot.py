@@ -71,7 +71,7 @@ class OtherVersion:
 
     `unproven`: they are those of a deploy that did not succeed. `unknown`: Secrets among them whose intended value neither the
     files nor any cluster has. `newer`: they were deployed after the backup from which the store comes, so they must stay.
-    `in_manifests`: the present manifests have that newer version.
+    `in_manifests`: the present manifests have that newer version. `older_in_manifests`: they have one from before the backup.
     """
 
     objects: tuple[ObjectRef, ...]
@@ -79,6 +79,7 @@ class OtherVersion:
     unknown: tuple[ObjectRef, ...] = ()
     newer: bool = False
     in_manifests: bool = False
+    older_in_manifests: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

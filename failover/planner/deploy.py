@@ -79,11 +79,16 @@ def _refusal(fleet: FleetView, application: Application, with_release: Collectio
     if name not in with_release:
         sentence = f"{name} has no manifests that can be deployed: see `failover validate`"
         return Refusal(code="no-manifests", sentence=sentence, application=name, overridable=False)
-    if not (request.by_person or request.creates_only) and (newer := with_newer_version(fleet, application)):
+    newer = [] if request.creates_only else with_newer_version(fleet, application)
+    is_older = not request.by_person or any(
+        fleet.snapshot.other_versions[one, name].older_in_manifests for one in newer
+    )
+    if newer and is_older:
         sentence = (
             f"{some(newer)} got a version of {name} after the store's backup, which this would take back"
         )
-        return Refusal(code="version", sentence=sentence, application=name, overridable=False)
+        refusal = Refusal(code="version", sentence=sentence, application=name, overridable=request.by_person)
+        return None if fleet.overridden(refusal) else refusal
     return None
 
 

@@ -27,7 +27,7 @@ from failover.store.opening import (
     translated,
 )
 from failover.store.retention import begin_after
-from failover.store.schema import FILE_NAME
+from failover.store.schema import FILE_NAME, version_of
 from failover.store.segments import Segment, keep_segment, one_moment, unpacked
 
 T = TypeVar("T")
@@ -58,6 +58,8 @@ def verified_head(directory: Path) -> int:
 
     def check(store: sqlite3.Connection) -> int:
         refuse_newer(store, directory)
+        if not version_of(store):
+            raise StoreDoubt("its file is empty, or holds no store")
         if (found := store.execute("PRAGMA quick_check(1)").fetchone()[0]) != "ok":
             raise StoreDoubt(f"its file is damaged: {one_line(found)}")
         chain = ChainCheck(install_id_of(store))

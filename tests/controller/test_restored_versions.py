@@ -46,7 +46,7 @@ def greetings(site: SiteFleet) -> set[str]:
 
 
 @pytest.mark.parametrize(
-    ("files", "offer"), [("third", "failover deploy site"), ("hello", "failover deploy site --dry-run")]
+    ("files", "offer"), [("third", "failover deploy site"), ("hello", "failover diff site")]
 )
 def test_neither_a_sync_nor_a_schedule_rolls_back(files: str, offer: str) -> None:
     async def story() -> None:
@@ -55,6 +55,9 @@ def test_neither_a_sync_nor_a_schedule_rolls_back(files: str, offer: str) -> Non
         await site.deploy(kind="sync")
         with pytest.raises(FailoverError, match="after the store's backup"):
             await run_the_nightly_deploy(site)
+        if files == "hello":
+            with pytest.raises(FailoverError, match="which this would take back"):
+                await site.deploy()
         assert greetings(site) == {"third"}
         await site.write(greeting="third")
         await site.deploy()

@@ -4,7 +4,9 @@ It has a rig of its own. The file's name sorts first, so that this rig has ended
 """
 
 import json
+import os
 import re
+import signal
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,6 +20,7 @@ from tests.e2e.machine import Machine
 from tests.e2e.outages import FAULTS, lose_region
 from tests.e2e.rig.addresses import REFERENCES
 from tests.e2e.rig.images import EARLIER_IMAGE, IMAGE
+from tests.e2e.rig.laptop import child_of
 from tests.e2e.rig.region import INGRESS_SERVICE
 from tests.e2e.rig.rig import REGIONS, running_rig
 from tests.install.installation import PATIENTLY, Installation
@@ -87,6 +90,20 @@ def versions_of_pages(fleet: Fleet) -> set[str]:
 
 def anchor(user: Installation) -> str:
     return str(re.findall(r"head (\d+:\w+)", user.type("failover audit verify"))[0])
+
+
+def kill_once_a_volume_goes(user: Installation, line: str) -> None:
+    before = user.get("east", "pvc/data-failover-etcd-0")["metadata"]
+
+    def claim() -> object:
+        found = user.laptop.attempt("kubectl --context east -n failover get pvc/data-failover-etcd-0 -o json")
+        return found.returncode or json.loads(found.stdout)["metadata"] != before
+
+    with user.laptop.start(line) as typed:
+        user.until("the deletion of a volume", claim)
+        command = child_of(typed.pid)
+        assert command is not None
+        os.kill(command, signal.SIGKILL)
 
 
 def test_an_upgrade_takes_a_backup_and_keeps_the_journal(fleet: Fleet, user: Installation) -> None:
@@ -159,9 +176,22 @@ def test_a_restore_brings_the_backup_and_offers_no_rollback(fleet: Fleet, user: 
     assert "there is no such backup. It has 20" in user.type(
         "failover install --restore east:1999 --yes", exits.ERROR
     )
+    user.type("failover user add leaver --role admin")
+    user.type("failover policy push policies --yes")
+    (leaver := fleet.laptop.home / "policies/user-leaver.yaml").rename(
+        aside := fleet.laptop.home / "leaver.txt"
+    )
+    user.type("failover policy push policies --yes")
+    aside.rename(leaver)
+    assert "the token of leaver was revoked" in user.type(
+        "failover install --restore east:latest --yes", exits.REFUSED
+    )
+    leaver.unlink()
+    kill_once_a_volume_goes(user, "failover install --restore east:latest --yes")
+    assert "and that has not ended" in user.type("failover install --yes", exits.REFUSED)
     user.type("failover install --restore east:latest --yes")
     assert fleet.runs() == runs
-    assert len(list(Path(fleet.laptop.home, BACKUPS).glob("*-before-restore"))) == 1
+    assert list(Path(fleet.laptop.home, BACKUPS).glob("*-before-restore"))
     assert "this store is a backup" in fleet.status()["doubt"]
     user.type("failover resume")
 

@@ -74,10 +74,16 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
         raise Stop(
             exit_codes.REFUSED, f"{client.path} makes you {user.name}, who is no admin of the whole fleet"
         )
-    if not re.fullmatch(NAME_PATTERN, name) or name in ("automation", *(one.name for one in policy.users)):
+    if any(one.name == name for one in policy.users):
         raise Stop(
             exit_codes.USAGE,
-            f"{name!r} cannot be the first admin's name: it is taken, or no name. Choose another by --admin.",
+            f"{client.path} has no token of a user in the policy, and the name {name!r} is taken. Nothing was changed.\n"
+            "  Name an admin's client file in $FAILOVER_CONFIG, or add yourself as a new admin by `--admin NAME`.",
+        )
+    if not re.fullmatch(NAME_PATTERN, name) or name == "automation":
+        raise Stop(
+            exit_codes.USAGE,
+            f"{name!r} cannot be the first admin's name: it is reserved, or no name. Choose another by --admin.",
         )
     return True
 

@@ -46,7 +46,7 @@ def with_a_store(sites: Sequence[Site]) -> Iterator[tuple[Site, str]]:
                 yield site, pod["metadata"]["name"]
 
 
-def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> None:
+def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> Path:
     """From the first of these controllers that gives one. Raises Stop if none does."""
     problems = []
     for site, pod in with_a_store(sites):
@@ -56,7 +56,8 @@ def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> None:
         except (TargetError, StoreError, NoStore) as error:
             problems.append(f"{site.name} gives no backup: {error}")
         else:
-            return render.line(f"{target} has a backup of the store, verified up to entry {head}")
+            render.line(f"{target} has a backup of the store, verified up to entry {head}")
+            return target
     raise Stop(
         exit_codes.ERROR,
         "\n".join(

@@ -9,7 +9,7 @@ from failover.cli.client.client_file import ClientContext
 from failover.cli.directories import STATE_VARIABLE, Place
 from failover.cli.every_controller import NO_TARGET, Row, live_problems
 from failover.cli.exit_codes import Stop
-from failover.cli.install import access, checks
+from failover.cli.install import access, ca_file, checks
 from failover.cli.install.options import Installing
 from failover.cli.install.record import folder_of, uninstalling
 from failover.cli.install.site import host_and_port
@@ -78,9 +78,13 @@ def show_next_steps(remote: Place, layout: Layout, wanted: Installing, client: a
         render.paragraph(
             f"The live page is at {', '.join(pages)}, with your token as the password. Notifications link {linked}."
         )
-    render.paragraph(
-        f"Commands use {client.path}. Keep a copy of it, and of {folder_of(remote.state, policy.fleet.name)}, which has the CA's key."
+    folder = folder_of(remote.state, policy.fleet.name)
+    key = (
+        f", and of {folder}, which has the CA's key"
+        if (folder / ca_file.FILE).exists()
+        else ". The CA's key is not on this machine"
     )
+    render.paragraph(f"Commands use {client.path}. Keep a copy of it{key}.")
     if os.environ.get(STATE_VARIABLE) and not os.environ.get("FAILOVER_CONFIG"):
         render.paragraph(f"${STATE_VARIABLE} is set, and comes first: `export FAILOVER_CONFIG={client.path}`")
     if needed := list(checks.needed_for_auto(policy)):

@@ -7,6 +7,7 @@ import sqlite3
 import ssl
 import tempfile
 import time
+from collections.abc import Collection
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -52,7 +53,9 @@ def waits(site: Site, ca: str, token: str) -> bool:
     return bool(_ask(site, ca, token, "GET", None).get("waiting"))
 
 
-def send(place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path | None) -> None:
+def send(
+    place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path | None, revoked: Collection[str]
+) -> None:
     """Without a backup, this machine's store is sent and then set aside. Raises Stop, OSError, HTTPException."""
     own = backup is None and local_entries(place, fleet) is not None
     with tempfile.TemporaryDirectory(prefix="failover-") as name:
@@ -61,7 +64,7 @@ def send(place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path
             back_up(backup, file.parent, **{PEOPLE_KEY: in_doubt})
         elif own:
             back_up(place.state, file.parent)
-        asyncio.run(_add_policy(file.parent, place.policies))
+        asyncio.run(_add_policy(file.parent, place.policies, revoked))
         with closing(sqlite3.connect(file)) as whole:
             whole.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         with file.open("rb") as body:
@@ -75,11 +78,11 @@ def send(place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path
         set_aside(place.state / FILE_NAME)
 
 
-async def _add_policy(state: Path, policies: Path) -> None:
+async def _add_policy(state: Path, policies: Path, revoked: Collection[str]) -> None:
     store = await SQLiteStore.open(state, SystemClock())
     try:
         last = max((one.number for one in (await revisions_in(store))[1]), default=0)
-        await store_policy(store, policies, "failover install", load_bundle, number=last + 1)
+        await store_policy(store, policies, "failover install", load_bundle, number=last + 1, revoked=revoked)
     finally:
         await store.close()
 

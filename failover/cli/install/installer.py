@@ -1,7 +1,6 @@
 """`failover install`: its plan, and its steps in their order."""
 
 import http.client
-import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -22,6 +21,7 @@ from failover.cli.install import (
     first_store,
     incidents,
     policy_edits,
+    restore,
 )
 from failover.cli.install.backups import take_backup, with_a_store
 from failover.cli.install.credentials import Credentials
@@ -32,7 +32,6 @@ from failover.cli.install.options import Installing
 from failover.cli.install.pods import refused_pods, try_images
 from failover.cli.install.printing import print_values
 from failover.cli.install.record import Record, folder_of, read_record, uninstalling, write_record
-from failover.cli.install.restore import chosen_backup, plan_sentences
 from failover.cli.install.rollout import Rollout, differs, moved_controllers
 from failover.cli.install.services import make_services
 from failover.cli.install.site import Site, host_and_port
@@ -81,6 +80,10 @@ def install(place: Place, wanted: Installing) -> int:
     policy = result.policy
     record = read_record(place.state, policy.fleet.name)
     wanted = replace(wanted, contexts=wanted.contexts or tuple(record.controllers if record else ()))
+    if wanted.restore and not wanted.contexts:
+        clusters = {str(one.name) for one in policy.fleet.clusters}
+        named = (str(one.name) for one in policy.fleet.vantages if one.controller and one.name in clusters)
+        wanted = replace(wanted, contexts=tuple(context_of(place, one) for one in named))
     if not wanted.contexts:
         raise Stop(
             exit_codes.USAGE, "name the contexts that get a controller: one, or three in three regions"
@@ -95,6 +98,7 @@ def install(place: Place, wanted: Installing) -> int:
         choose_values(layout, policy, wanted, choose_images(layout, wanted.images, record))
         if wanted.print_to is not None:
             return print_values(layout, wanted.print_to)
+        restore.refuse_after_interruption(() if wanted.restore else layout.controllers)
         if found := list(obstacles(layout.sites, by_helm=not wanted.gitops, restores=bool(wanted.restore))):
             raise Stop(exit_codes.ERROR, "\n".join((*found, "Nothing was changed.")))
         return Installer(place, wanted, layout, result).run()
@@ -110,7 +114,10 @@ class Installer:
         self._place, self._wanted, self._layout = place, wanted, layout
         self._policy, self._fleet = result.policy, result.policy.fleet.name
         self._backups = folder_of(place.state, self._fleet) / "backups"
-        self._restored = chosen_backup(layout, wanted, self._fleet, self._backups)
+        self._restored = restore.chosen_backup(layout, wanted, self._fleet, self._backups)
+        self._revoked = (
+            restore.revoked_tokens(self._restored.directory, self._policy) if self._restored else set()
+        )
         self._has_sent = False
         has_store = (
             self._restored is None
@@ -137,12 +144,7 @@ class Installer:
         )
 
     def run(self) -> int:
-        lost, record = self._wanted.replace, read_record(self._place.state, self._fleet)
-        if record and record.restoring and not self._restored and not self._is_led():
-            raise Stop(
-                exit_codes.REFUSED,
-                f"a restore was interrupted, and this would begin an empty store. Nothing was changed. Add `--restore {shlex.quote(record.restoring)}`.",
-            )
+        lost = self._wanted.replace
         if (
             lost
             and all(one.name != lost for one in self._layout.controllers)
@@ -225,7 +227,7 @@ class Installer:
                 f"The Fleet's probes.allowCidrs gets {', '.join(ranges)}, so that vantages may probe these private references."
             )
         more += [
-            f"{self._wanted.admin} becomes the first admin, with a token in {self._client.path}."
+            f"{self._wanted.admin} becomes {'an' if self._policy.users else 'the first'} admin, with a token in {self._client.path}."
         ] * self._new_admin
         if occasion := self._backup_occasion():
             more.append(
@@ -234,7 +236,7 @@ class Installer:
                 else f"No controller runs, so there is no backup before this {occasion}."
             )
         if self._restored is not None:
-            more += plan_sentences(self._restored, self._layout, self._place.policies)
+            more += restore.plan_sentences(self._restored, self._layout, self._place.policies, self._policy)
         elif self._entries is not None:
             more.append(
                 f"The store in {self._place.state} is taken along, with its journal up to entry {self._entries}. The folder {self._place.policies} becomes its policy."
@@ -257,7 +259,9 @@ class Installer:
         """ "restore" or "upgrade" if the present store is to be backed up first."""
         held = [one for one in self._layout.controllers if one.volumes()] if self._wanted.backup else []
         if held and self._restored:
-            return "restore"
+            return (
+                "" if any(one.secret(restore.MARK) for one in held) else "restore"
+            )  # an interrupted one has taken it
         return (
             "upgrade"
             if any(one.installed.get("image") not in (None, one.values["image"]) for one in held)
@@ -382,7 +386,7 @@ class Installer:
     def _change(self) -> None:
         place, wanted, layout, credentials = self._place, self._wanted, self._layout, self._credentials
         known = read_record(place.state, self._fleet)
-        self._note(has_store=bool(known and known.has_store), restoring=known.restoring if known else "")
+        self._note(has_store=bool(known and known.has_store))
         make_services(layout, wanted)
         if not wanted.gitops:
             if refused := [text for site in layout.sites if differs(site) for text in refused_pods(site)]:
@@ -391,7 +395,8 @@ class Installer:
         if (occasion := self._backup_occasion()) and any(with_a_store(layout.controllers)):
             acting = {name for name, hello in self._hellos().items() if hello["acting"]}
             acting_first = sorted(layout.controllers, key=lambda one: one.name not in acting)
-            take_backup(acting_first, self._backups, f"before-{occasion}")
+            present = take_backup(acting_first, self._backups, f"before-{occasion}")
+            self._revoked |= restore.revoked_tokens(present, self._policy) if self._restored else set()
         untrusted = credentials.make_authority()
         client = self._client.write(tuple(self._urls()), credentials.trust.decode())
         if self._new_admin:
@@ -402,7 +407,7 @@ class Installer:
         for site in layout.controllers:
             files.deliver(site, self._files)
         if self._restored:
-            self._note(has_store=False, restoring=str(self._restored.directory.absolute()))
+            restore.mark(layout.controllers, self._restored)
             self._rollout.empty(*layout.controllers)
         elif untrusted:
             credentials.write(trust_only=True)
@@ -421,6 +426,7 @@ class Installer:
             raise Stop(
                 exit_codes.ERROR, "the backup was NOT restored: a controller still has the earlier store"
             )
+        restore.unmark(layout.controllers if self._restored else ())
         self._note(has_store=True)
         self._push()
         for site in layout.controllers:
@@ -429,7 +435,7 @@ class Installer:
             lambda: (one for site in layout.controllers for one in unfinished_volumes(site)), wanted.timeout_s
         )
 
-    def _note(self, *, has_store: bool, restoring: str = "") -> None:
+    def _note(self, *, has_store: bool) -> None:
         controllers, sites = (
             [one.context for one in found] for found in (self._layout.controllers, self._layout.sites)
         )
@@ -438,7 +444,7 @@ class Installer:
         write_record(
             self._place.state,
             self._fleet,
-            Record(controllers, sites, self._common_image(), has_store, self._own_images(), restoring),
+            Record(controllers, sites, self._common_image(), has_store, self._own_images()),
         )
 
     def _seed(self) -> Iterator[str]:
@@ -452,7 +458,7 @@ class Installer:
                 waiting.append(first_store.waits(site, ca, token))
                 if len(waiting) == len(self._layout.controllers) and all(waiting):
                     backup = self._restored.directory if self._restored else None
-                    first_store.send(self._place, self._fleet, site, ca, token, backup)
+                    first_store.send(self._place, self._fleet, site, ca, token, backup, self._revoked)
                     self._has_sent = True
                     render.line("the controllers have their store")
             except (OSError, http.client.HTTPException) as error:

@@ -12,7 +12,7 @@ from failover.cli.membership.files import write_private
 class Record(msgspec.Struct):
     """`controllers`: contexts. `contexts`: all that may have a release. `has_store`: a controller has acted.
 
-    `own_images`: by cluster, where one differs from `image`. `restoring`: the backup of a restore that has not ended.
+    `own_images`: by cluster, where one differs from `image`.
     """
 
     controllers: list[str]
@@ -20,7 +20,6 @@ class Record(msgspec.Struct):
     image: str
     has_store: bool
     own_images: dict[str, str] = {}
-    restoring: str = ""
 
     @property
     def command(self) -> str:

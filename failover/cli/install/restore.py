@@ -1,20 +1,29 @@
 """`failover install --restore`: finds and verifies the backup, and describes what a restore does."""
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from failover.cli import exit_codes
+from failover.cli.directories import actor
 from failover.cli.exit_codes import Stop
 from failover.cli.install.backups import fetch_scheduled
 from failover.cli.install.options import Installing
+from failover.cli.install.site import CORE, Site
 from failover.cli.install.survey import Layout
+from failover.controller.persistence import USERS_KEY
+from failover.controller.stored_policy import REVISIONS_KEY
 from failover.model.errors import StoreError
-from failover.model.text import some
+from failover.model.policy import Policy
+from failover.model.text import one_line, some
 from failover.store.backups import backups_in, verified_head
 from failover.store.errors import NoStore
 from failover.store.reader import has_store, open_reader
+from failover.store.schema import FILE_NAME
+
+MARK = "restore"
+"""The Secret failover-restore stands beside each controller from the first deletion until the backup is in place."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,16 +44,15 @@ def chosen_backup(layout: Layout, wanted: Installing, fleet: str, folder: Path) 
     if site is not None and not directory.exists():
         directory = fetch_scheduled(site, name, folder, wanted.timeout_s)
     if not has_store(directory):
-        inside = backups_in(directory)
-        advice = f"Name one of the backups in it, such as {inside[-1]}" if inside else USAGE
-        raise Stop(exit_codes.USAGE, f"--restore: {directory} holds no backup. {advice}.")
+        raise Stop(exit_codes.USAGE, f"--restore: {directory} holds no backup. {_advice(directory, layout)}.")
     try:
         head = verified_head(directory)
         with open_reader(directory) as reader:
             owner, last = (reader.document("status") or {}).get("fleet", fleet), reader.tail(1)
     except (StoreError, NoStore, sqlite3.Error) as error:
         raise Stop(
-            exit_codes.ERROR, f"{directory} cannot be restored, and nothing was changed: {error}"
+            exit_codes.ERROR,
+            f"{directory} cannot be restored, and nothing was changed: {str(error).partition('; restore a backup')[0]}",
         ) from None
     if owner != fleet:
         raise Stop(
@@ -54,16 +62,69 @@ def chosen_backup(layout: Layout, wanted: Installing, fleet: str, folder: Path) 
     return Backup(directory=directory, head=head, at=last[0]["at"][:16].replace("T", " ") if last else "")
 
 
-USAGE = "Name a directory that `failover store backup` has written, or CLUSTER:latest for a scheduled backup"
+def _advice(given: Path, layout: Layout) -> str:
+    if given.name == FILE_NAME:
+        return f"Name its directory, {given.parent}"
+    if inside := backups_in(given):
+        return f"Name one of the backups in it, such as {inside[-1]}"
+    scheduled = " or ".join(f"{one.name}:latest" for one in layout.controllers)
+    return f"Name a directory that `failover store backup` has written, or {scheduled} for a scheduled backup"
 
 
-def plan_sentences(backup: Backup, layout: Layout, policies: Path) -> Iterator[str]:
+def revoked_tokens(store: Path, policy: Policy) -> set[str]:
+    """The digests of users' tokens that pushes into this store have removed. Raises Stop if the policy has one of them."""
+    with open_reader(store) as reader:
+        revisions, users = reader.document(REVISIONS_KEY) or (), reader.document(USERS_KEY) or ()
+    in_force = {digest for one in users for digest in one["token_sha256"]}
+    revoked = {digest for one in revisions for digest in one.get("revoked", ())} - in_force
+    if names := [one.name for one in policy.users if revoked.intersection(one.token_sha256)]:
+        raise Stop(
+            exit_codes.REFUSED,
+            f"revoked-token: the token of {some(names)} was revoked, and your folder of policies would bring it back. The store was not changed.\n"
+            "  Remove that User from the folder, or fetch the current policy first.",
+        )
+    return revoked
+
+
+def mark(sites: Sequence[Site], backup: Backup) -> None:
+    for site in sites:
+        site.write_secret(
+            MARK, {"about": f"{actor()} began to restore {backup.directory.absolute()}".encode()}
+        )
+
+
+def unmark(sites: Sequence[Site]) -> None:
+    for site in sites:
+        site.delete(f"{CORE}/secrets/failover-{MARK}")
+
+
+def refuse_after_interruption(sites: Sequence[Site]) -> None:
+    """Without `--restore`, the controllers would begin an empty store. Raises Stop."""
+    for about in filter(None, (one.secret(MARK).get("about") for one in sites)):
+        raise Stop(
+            exit_codes.REFUSED,
+            f"{one_line(about.decode(errors='replace'), 400)}, and that has not ended. The store's volumes are deleted, or go with their pods. "
+            "Nothing was changed.\n  Finish it: `failover install --restore BACKUP`, with that backup or another one.",
+        )
+
+
+def _users_sentences(backup: Backup, policy: Policy) -> Iterator[str]:
+    with open_reader(backup.directory) as reader:
+        before = {one["name"] for one in reader.document(USERS_KEY) or ()}
+    names = sorted(one.name for one in policy.users)
+    yield f"Its users will be: {', '.join(names) or 'only the new admin'}."
+    if gone := sorted(before.difference(names)):
+        yield f"These users of the backup lose their access: {', '.join(gone)}."
+
+
+def plan_sentences(backup: Backup, layout: Layout, policies: Path, policy: Policy) -> Iterator[str]:
     if stores := [one.name for one in layout.controllers if one.volumes()]:
         yield f"The store and its volumes in {', '.join(stores)} are DELETED."
     yield (
         f"The controllers get the backup {backup.directory}, whose journal is verified and ends at entry {backup.head}"
-        f"{f', of {backup.at} UTC' if backup.at else ''}. The folder {policies} becomes its policy, with the users that it names."
+        f"{f', of {backup.at} UTC' if backup.at else ''}. The folder {policies} becomes its policy."
     )
+    yield " ".join(_users_sentences(backup, policy))
     yield "Nothing fails over from now until you have checked `failover status` and typed `failover resume`."
     if layout.lost:
         yield (

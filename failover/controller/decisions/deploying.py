@@ -196,6 +196,16 @@ def _last_deploy(context: Context, application: ApplicationName, version: str, a
     if deletion is not None and deletion.whole:
         yield f"{deletion.by} deleted it at {deletion.at:%Y-%m-%d %H:%M} UTC"
         return
+    if newer := [
+        one for (_, name), one in context.other_versions().items() if name == application and one.newer
+    ]:
+        runs = (
+            "this version"
+            if all(one.in_manifests for one in newer)
+            else "ANOTHER version, which this replaces"
+        )
+        yield f"the clusters run {runs}: it was deployed after the store's backup"
+        return
     if last.previous is not None and last.previous.version == version != wanted.version:
         yield f"this goes back from version {last.release.version}, which {last.by} deployed at {last.at:%Y-%m-%d %H:%M} UTC"
         return

@@ -93,7 +93,11 @@ def _newer(
     if not newer:
         return None
     in_manifests = digests(wanted).issuperset(one.digest for one in newer)
-    return OtherVersion(objects=tuple(one.ref for one in newer), newer=True, in_manifests=in_manifests)
+    older = wanted is not None and any(
+        one and one.version == wanted.version for one in (deployed.release, deployed.previous)
+    )
+    refs = tuple(one.ref for one in newer)
+    return OtherVersion(objects=refs, newer=True, in_manifests=in_manifests, older_in_manifests=older)
 
 
 def unpromoted(

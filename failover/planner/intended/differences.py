@@ -282,7 +282,9 @@ def _of_versions(fleet: FleetView, application: Application) -> Iterator[Differe
             if known
             else "The manifests have another one, which a deploy would bring: put the latest ones into the policy first"
         )
-        yield difference("newer-version", sentence, f"failover deploy {name}{'' if known else ' --dry-run'}")
+        yield difference(
+            "newer-version", sentence, f"failover deploy {name}" if known else f"failover diff {name}"
+        )
         return
     if (version := fleet.unproven.get(name)) is not None:
         back = (
