@@ -11,14 +11,14 @@ from failover.health.replication import after_answer, after_failure
 from failover.kube.cluster import KubeCluster
 from failover.kube.database_rights import restart_rights
 from failover.kube.database_roles import is_copy, ref_of
-from failover.model.databases import Database, Driver
+from failover.model.databases import Database, Driver, Promote
 from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import RightProblem
 from failover.model.objects import Manifests
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.ports import Clock, DatabaseDriver
-from failover.model.replication import MemberRole, MemberState, Replication
+from failover.model.replication import ARCHIVING_S, MemberRole, MemberState, Replication
 from failover.model.text import without_name
 
 PATIENCE_S = 10.0
@@ -81,7 +81,11 @@ async def check_database(
         for one in checked
     ]
     for member in (one for one in seen.members if one.cluster not in faulted):
-        said = (*_of_member(member, seen), *_of_manifests(database, member, manifests))
+        said = (
+            *_of_member(member, seen),
+            *_of_archive(database, member, seen),
+            *_of_manifests(database, member, manifests),
+        )
         target = f"{head} at {member.cluster}"
         found += [RightProblem(target=target, sentence=text, warning=warning) for text, warning in said]
     return found + [
@@ -109,7 +113,9 @@ async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Re
     await asyncio.gather(*map(look, database.clusters))
     for _ in range(PROOF_LOOKS):
         answering = [one for one in seen.members if not one.error]
-        if seen.writer is None or all(one.follows for one in answering if one.look.role is MemberRole.COPY):
+        if seen.writer is None or all(
+            one.follows or one.look.from_archive for one in answering if one.look.role is MemberRole.COPY
+        ):
             break
         await clock.sleep(PROOF_PAUSE_S)
         await asyncio.gather(*(look(one.cluster) for one in answering))
@@ -120,6 +126,11 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[Said]:
     look = member.look
     if look.obstacle:
         yield f"cannot change its role: {look.obstacle}", False
+    if look.commit_obstacle:
+        yield (
+            f"{'commits' if look.role is MemberRole.WRITER else 'as the writer, it would commit'} nothing: {look.commit_obstacle}",
+            False,
+        )
     if member.error or look.role is MemberRole.UNKNOWN:
         why = without_name(member.error, member.cluster) or look.detail or look.unsteady
         yield f"does not tell its role: {why}", bool(look.unsteady and not member.error)
@@ -127,11 +138,30 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[Said]:
         yield "is stopped, so it cannot take the writer: `failover database status` says what it needs", True
     elif member.diverged:
         yield f"is no copy: {member.diverged}. Correct the policy, or save its data and clone it anew", False
-    elif look.role is MemberRole.COPY and seen.writer is not None and not member.follows:
+    elif (
+        look.role is MemberRole.COPY and seen.writer is not None and not (member.follows or look.from_archive)
+    ):
+        yield f"was not seen to follow the writer at {seen.writer}: `failover database status` says why", True
+
+
+def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[Said]:
+    """The limits of the policy that a copy cannot meet, because the writer archives too seldom."""
+    if member.look.role is not MemberRole.COPY or not member.look.from_archive or seen.writer is None:
+        return
+    if (timeout_s := seen.member(seen.writer).look.archive_timeout_s) is None:
         yield (
-            f"was not seen to follow the writer at {seen.writer}: unless an archive feeds it, `failover database status` says why",
+            f"an archive feeds it, and {seen.writer} has no archive_timeout: a loss can take the writes of any time. Set one",
             True,
         )
+        return
+    lag_s = timeout_s + ARCHIVING_S
+    cause = f"an archive feeds it, and {seen.writer} has an archive_timeout of {timeout_s:g} s, so it lags by up to {lag_s:g} s"
+    remedy = "Lower archive_timeout, let it stream, or allow that lag"
+    if database.rpo_s is not None and database.rpo_s < lag_s:
+        yield f"cannot meet the rpo of {database.rpo_s:g} s: {cause}. {remedy}", False
+    if database.max_lag_s < lag_s and (database.sets_max_lag or database.promote is not Promote.PERSON):
+        limit = "maxLag" if database.sets_max_lag else "the default maxLag of an automatic promotion"
+        yield f"cannot meet {limit}, {database.max_lag_s:g} s: {cause}. {remedy}", False
 
 
 def _of_roles(database: Database, seen: Replication) -> Iterator[Said]:

@@ -23,6 +23,8 @@ from failover.model.time import Now
 
 SAMPLES_MAX = 64
 """Beyond this, every second one of the older half goes. The time of a copy that is far behind gets coarser, and never later."""
+SEGMENT_UNIT, QUIET_TAIL, SWITCH_LATE_S = 1 << 20, 1024, 10.0
+"""Segments of the log are a multiple of SEGMENT_UNIT bytes. An idle server adds fewer than QUIET_TAIL bytes to a new one."""
 CLOCKS_APART_S = 30.0
 """Another controller may have journaled a promotion by its own clock."""
 
@@ -51,6 +53,8 @@ def after_answer(
     member = replace(
         member, was_fenced=look.configured is MemberRole.STOPPED or (before.was_fenced and no_role)
     )
+    blocked = asked_mono if before.blocked_mono is None else before.blocked_mono
+    member = replace(member, blocked_mono=blocked if look.commit_obstacle else None)
     if look.role is MemberRole.COPY:
         seen = _with(seen, _as_copy(before, replace(member, quiet_mono=asked_mono)))
     elif look.role is MemberRole.WRITER:
@@ -104,7 +108,9 @@ def _sampled(
         seen = replace(seen, members=tuple(_safe_beside(one, writer) for one in seen.members))
     if (seen.writer, seen.history) != (writer.cluster, look.history) or went_back:
         members = tuple(replace(one, follows=False, baseline=None) for one in seen.members)
-        seen = replace(seen, members=members, writer=writer.cluster, history=look.history, samples=())
+        seen = replace(
+            seen, members=members, writer=writer.cluster, history=look.history, samples=(), still=None
+        )
     seen = _with(seen, replace(seen.member(writer.cluster), quiet_mono=None))
     seen = replace(seen, wrote_mono=asked_mono, system=look.system)
     if position is None:
@@ -115,9 +121,31 @@ def _sampled(
         if copy and min(earlier.look.position or 0, member.look.position or 0) > position:
             sentence = f"it has replayed further than {writer.cluster} has written"
             seen = _with(seen, replace(member, diverged=sentence, follows=False, baseline=member.furthest))
-    older = tuple(one for one in seen.samples if one.position != position)
+    still = (
+        seen.still
+        if seen.still and seen.still.position == position
+        else Sample(mono=asked_mono, position=position)
+    )
+    needed = _without_quiet_tail(seen, still, asked_mono, look.archive_timeout_s)
+    older = tuple(one for one in seen.samples if one.position not in (position, needed))
     idle = len(older) < len(seen.samples)
-    return replace(seen, samples=(*older, Sample(mono=asked_mono, position=position)), idle=idle)
+    return replace(seen, samples=(*older, Sample(mono=asked_mono, position=needed)), idle=idle, still=still)
+
+
+def _without_quiet_tail(seen: Replication, still: Sample, now_mono: float, timeout_s: float | None) -> int:
+    """The position before which all writes lie.
+
+    An idle PostgreSQL notes a few records of its own at the start of a segment, and never archives that. Any write would have
+    ended the segment after `archive_timeout`. So a tail that has stood for longer holds none.
+    """
+    tail = still.position % SEGMENT_UNIT
+    is_old = timeout_s is not None and now_mono - still.mono > timeout_s + SWITCH_LATE_S
+    archived = any(one.look.from_archive for one in seen.members if one.cluster != seen.writer)
+    return (
+        still.position - tail
+        if is_old and archived and tail < QUIET_TAIL < still.position
+        else still.position
+    )
 
 
 def _safe_beside(member: MemberState, writer: MemberState) -> MemberState:
@@ -143,7 +171,9 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
     if (rival or look.source in deposed) and look.source != seen.writer and seen.writer not in deposed:
         return replace(member, follows=False, baseline=None)
     advanced = member.baseline is not None and look.position > member.baseline
-    level = look.streaming and bool(seen.samples) and look.position == seen.samples[-1].position
+    connected = look.streaming or (look.from_archive and seen.idle)
+    ends = (seen.samples[-1].position, (seen.still or seen.samples[-1]).position) if seen.samples else ()
+    level = connected and look.position in ends
     # After a fork, a busy writer passes the position of a copy that has the other history.
     level = level and not member.diverged and (seen.idle or member.safe is None)
     if seen.samples and (advanced or level):

@@ -48,6 +48,8 @@ class Until(StrEnum):
     LAST_POSITION = "last-position"
     STEADY = "steady"
     FOLLOWS = "follows"
+    COMMITS = "commits"
+    """A writer with synchronous replication has the instances that its commits wait for."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

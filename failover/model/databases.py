@@ -9,6 +9,8 @@ from failover.model.ids import ApplicationName, ClusterName, DatabaseName, ZoneN
 from failover.model.records import RecordSet, RecordType
 from failover.model.zones import DNSName
 
+MAX_LAG_S = 30.0
+
 
 class Driver(StrEnum):
     """The system that replicates a database between its members."""
@@ -78,7 +80,7 @@ class Database:
     name: DatabaseName
     driver: Driver
     members: tuple[DatabaseMember, ...]
-    max_lag_s: float = 30.0
+    max_lag_s: float = MAX_LAG_S
     promote: Promote = Promote.PERSON
     after_s: float = 0.0
     dns: WriterName | None = None
@@ -88,6 +90,12 @@ class Database:
     profile: str = ""
     endpoint: str = ""
     rpo_s: float | None = later(None)
+    names_default_lag: bool = later(False)
+    """The policy sets `maxLag`, to the value of the default."""
+
+    @property
+    def sets_max_lag(self) -> bool:
+        return self.names_default_lag or self.max_lag_s != MAX_LAG_S
 
     @property
     def clusters(self) -> tuple[ClusterName, ...]:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
+from failover.model.codec import later
 from failover.model.ids import ClusterName, DatabaseName, RunId
 from failover.model.time import Now
 
@@ -12,6 +13,8 @@ LOOK_TIMEOUT_S = 3.0
 FRESH_S = 10.0
 """An older answer says nothing about the present."""
 ELECTION_S = 120.0
+ARCHIVING_S = 30.0
+"""From the end of a segment until a copy has replayed it from the archive."""
 ESTIMATE_AGE_MAX_S = 300.0
 """A provider reports a lag once a minute, and some minutes late."""
 
@@ -67,6 +70,16 @@ class Look:
     """Its role is unknown, but every instance answers, and none takes writes."""
     version: str = ""
     """The precondition of a change."""
+    from_archive: bool = later(False)
+    """As a copy, it replays whole segments from a WAL archive, and has no connection to the writer."""
+    archive_timeout_s: float | None = later(None)
+    """As a writer, it archives a segment after this time. None: only once the segment is full."""
+    without_primary: bool = later(False)
+    """Its cluster shows that no instance runs as its primary. An instance that is only out of reach does not show that."""
+    synchronous: bool = later(False)
+    """As a writer, it acknowledges a commit only once another of its instances has it."""
+    commit_obstacle: str = later("")
+    """Why no commit returns, or would return if it were the writer, with the remedy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,6 +116,8 @@ class MemberState:
     """Its last position as a writer."""
     was_fenced: bool = False
     """It was seen under a fence, and has shown neither settings nor a write since."""
+    blocked_mono: float | None = later(None)
+    """Since when its answers have had a `commit_obstacle`."""
 
     def answers(self, now: Now) -> bool:
         return not self.error and self.asked_mono is not None and now.mono - self.asked_mono <= FRESH_S
@@ -137,6 +152,8 @@ class Replication:
     began_mono: float | None = None
     idle: bool = False
     """The writer's last two answers had the same position."""
+    still: Sample | None = later(None)
+    """The writer's present position, and when it was first seen there."""
 
     def member(self, cluster: ClusterName) -> MemberState:
         return next((one for one in self.members if one.cluster == cluster), MemberState(cluster=cluster))
@@ -207,6 +224,12 @@ class DatabaseState:
             and settings not in (MemberRole.COPY, MemberRole.STOPPED)
             and self.silent_s(now) < ELECTION_S
         )
+
+    def archive_wait_s(self, copy: ClusterName, writer: ClusterName | None = None) -> float:
+        """The longest time that a write needs to reach a healthy copy through the archive; 0 for a copy that streams."""
+        source = writer or self.writer
+        timeout_s = self.member(source).look.archive_timeout_s if source is not None else None
+        return timeout_s + ARCHIVING_S if timeout_s and self.member(copy).look.from_archive else 0.0
 
     def safe_until(self, cluster: ClusterName, now: Now) -> datetime | None:
         """The copy has every write that was acknowledged before this time; None if that is unknown."""

@@ -5,7 +5,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from failover.model.databases import Database, DatabaseMember, Driver, Promote, WriterName
+from failover.model.databases import MAX_LAG_S, Database, DatabaseMember, Driver, Promote, WriterName
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
 from failover.policy.fields import Document, Duration, HostName, Line, Name, Port
@@ -81,8 +81,9 @@ class DatabaseSpec(Document):
         min_length=2, max_length=16, description="One for each cluster, in order of preference."
     )
     max_lag: Duration = Field(
-        30.0,
-        description="A copy that is further behind warns, takes no planned move, and is not promoted by automation. At least 5s.",
+        MAX_LAG_S,
+        description="A copy that is further behind warns, takes no planned move, and is not promoted by automation. At least 5s. "
+        "If it is not set, a copy that an archive feeds may also lag by `archive_timeout` and 30 s, except for an automatic promotion.",
     )
     rpo: Duration | None = Field(
         None,
@@ -140,6 +141,7 @@ def compile_database(name: str, spec: DatabaseSpec, path_of: Callable[[str], str
         profile=spec.profile,
         endpoint=spec.endpoint,
         rpo_s=spec.rpo,
+        names_default_lag="max_lag" in spec.model_fields_set and spec.max_lag == MAX_LAG_S,
     )
 
 

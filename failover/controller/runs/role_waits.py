@@ -76,7 +76,11 @@ def _failed(step: WaitDatabaseStep, code: str, sentence: str) -> StepFailed:
 def _lacks(until: Until, member: MemberState, state: DatabaseState, since_mono: float) -> str:
     """Why the answer does not show that state; "" if it does."""
     look = member.look
-    wanted = {Until.STOPPED: MemberRole.STOPPED, Until.STEADY: MemberRole.WRITER}.get(until, MemberRole.COPY)
+    wanted = {
+        Until.STOPPED: MemberRole.STOPPED,
+        Until.STEADY: MemberRole.WRITER,
+        Until.COMMITS: MemberRole.WRITER,
+    }.get(until, MemberRole.COPY)
     # Writes pause meanwhile, so a last position beyond all that it was seen to write need not wait for its start as a copy.
     starting = until is Until.DEMOTED and look.role is MemberRole.UNKNOWN and member.written is not None
     if not (look.role is wanted or starting) or look.configured is not wanted:
@@ -92,4 +96,4 @@ def _lacks(until: Until, member: MemberState, state: DatabaseState, since_mono: 
         return "it has not replayed the old writer's last position"
     if until is Until.FOLLOWS and not member.follows:
         return member.diverged or "it runs, and replays nothing of the writer's log"
-    return look.unsteady if until is Until.STEADY else ""
+    return {Until.STEADY: look.unsteady, Until.COMMITS: look.commit_obstacle}.get(until, "")

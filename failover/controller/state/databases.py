@@ -188,7 +188,7 @@ class DatabaseWatch:
     def dump(self, now: Now) -> str:
         """ "" if there is nothing to keep."""
         rows = tuple(
-            (one.name, self._identity(one), replace(seen, samples=(), began_mono=None))
+            (one.name, self._identity(one), replace(seen, samples=(), began_mono=None, still=None))
             for one in self._policy().databases
             if (seen := self._of(one)).members
         )
@@ -213,6 +213,7 @@ class DatabaseWatch:
                 follows=False,
                 baseline=None,
                 grew_mono=None,
+                blocked_mono=None,
             )
 
         for name, identity, seen in kept.databases:

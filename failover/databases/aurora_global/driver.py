@@ -77,7 +77,7 @@ class AuroraDriver:
             )
             for one in database.members
         }
-        self._writers_version = ""
+        self._writers_version, self._versions = "", dict[ClusterName, str]()
         self._called_mono = float("-inf")
 
     async def look(self, cluster: ClusterName) -> Look:
@@ -123,10 +123,13 @@ class AuroraDriver:
         whole = await region.call("rds", "DescribeGlobalClusters", GlobalClusterIdentifier=name)
         if not own.get("DBClusters") or not whole.get("GlobalClusters"):
             raise Unavailable(f"{member.region}: RDS describes no {member.name} of {name}")
-        return Description(whole=whole["GlobalClusters"][0], own=own["DBClusters"][0])
+        found = Description(whole=whole["GlobalClusters"][0], own=own["DBClusters"][0])
+        self._versions[member.cluster] = found.engine_version
+        return found
 
     async def _read_points(self, member: DatabaseMember) -> list[Point]:
-        return await read_points(self._regions[member.region], member.name.lower(), self._clock.now().wall)
+        region, version = self._regions[member.region], self._versions.get(member.cluster, "")
+        return await read_points(region, member.name.lower(), self._clock.now().wall, version)
 
     def _named(self, arn: str) -> ClusterName | None:
         """An ARN reads arn:PARTITION:rds:REGION:ACCOUNT:cluster:NAME."""

@@ -1,5 +1,6 @@
 """Estimates from CloudWatch's lag of a secondary cluster the time up to which it has all writes."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -7,7 +8,7 @@ from datetime import datetime, timedelta
 from failover.databases.aurora_global.region import Region
 
 METRICS = ("AuroraGlobalDBRPOLag", "AuroraGlobalDBReplicationLag")
-"""Milliseconds. Older versions of Aurora MySQL have only the second."""
+"""Milliseconds. Aurora MySQL before 2.12 and 3.04 reports the first as 0, whatever the lag."""
 PERIOD, WINDOW = timedelta(minutes=1), timedelta(hours=1)
 
 
@@ -25,9 +26,17 @@ class Estimate:
     lag_s: float
 
 
-async def read_points(region: Region, cluster: str, now: datetime) -> list[Point]:
+def metrics_of(engine_version: str) -> tuple[str, ...]:
+    """`engine_version`: such as `8.0.mysql_aurora.3.03.1` or `16.4`."""
+    found = re.search(r"mysql_aurora\.([0-9]{1,4})\.([0-9]{1,4})", engine_version)
+    version = (int(found[1]), int(found[2])) if found else None
+    is_old = version is not None and (version < (2, 12) or (3, 0) <= version < (3, 4))
+    return METRICS[1:] if is_old else METRICS
+
+
+async def read_points(region: Region, cluster: str, now: datetime, engine_version: str) -> list[Point]:
     """Oldest first. Raises TargetError."""
-    for metric in METRICS:
+    for metric in metrics_of(engine_version):
         answer = await region.call(
             "cloudwatch",
             "GetMetricStatistics",

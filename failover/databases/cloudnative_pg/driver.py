@@ -11,6 +11,7 @@ import msgspec
 from failover.databases.cloudnative_pg import checks
 from failover.databases.cloudnative_pg.instances import Instance, ask_all, ask_instance
 from failover.databases.cloudnative_pg.settings import ALL_INSTANCES, DECODER, HIBERNATED, Settings
+from failover.databases.postgres_settings import archive_timeout_s
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import NoSuchPath
 from failover.kube.database_roles import FENCED_BY_US, FENCED_INSTANCES, path_of
@@ -84,6 +85,14 @@ class CloudNativePGDriver:
             obstacle=next(settings.obstacles(others), ""),
             detail=HIBERNATED if asleep else instance.detail if instance.role is MemberRole.UNKNOWN else "",
             version=settings.version,
+            from_archive=settings.is_fed_by_archive,
+            archive_timeout_s=archive_timeout_s(settings.spec.postgresql.parameters.archive_timeout),
+            without_primary=instance.role is MemberRole.UNKNOWN
+            and (instance.is_down or not settings.status.ready_instances),
+            synchronous=bool(settings.standbys_needed),
+            commit_obstacle=settings.commit_obstacle
+            if instance.role in (MemberRole.WRITER, MemberRole.COPY)
+            else "",
         )
 
     def _cluster(self, name: ClusterName) -> KubeCluster:
@@ -118,7 +127,11 @@ class CloudNativePGDriver:
             return Instance(detail="it has no instance yet")
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
         instance = await ask_instance(api, namespace, pod, self._left_s(until))
-        return replace(instance, role=MemberRole.UNKNOWN) if instance.role is MemberRole.STOPPED else instance
+        return (
+            replace(instance, role=MemberRole.UNKNOWN, is_down=True)
+            if instance.role is MemberRole.STOPPED
+            else instance
+        )
 
     async def _under_fence(self, cluster: ClusterName, settings: Settings, until: float) -> Instance:
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace

@@ -39,11 +39,15 @@ DECODER = msgspec.json.Decoder(PgStatus)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Instance:
-    """`role`: `stopped` if its manager finds no server, or its pod is gone. `refuses`: nothing listens in its pod."""
+    """`role`: `stopped` if its manager finds no server, or its pod is gone. `refuses`: nothing listens in its pod.
+
+    `is_down`: its own pod says that PostgreSQL does not serve.
+    """
 
     role: MemberRole = MemberRole.UNKNOWN
     detail: str = ""
     refuses: bool = False
+    is_down: bool = False
     system: str = ""
     history: str = ""
     position: int | None = None
@@ -74,7 +78,7 @@ def _without_status(pod: str, answer: Answer) -> Instance:
     if answer.status == 503 and b"connection refused" in answer.body:
         return Instance(detail=f"its instance {pod} refuses connections", refuses=True)
     if answer.status == 500:
-        return Instance(detail=f"PostgreSQL in its instance {pod} does not answer")
+        return Instance(detail=f"PostgreSQL in its instance {pod} does not answer", is_down=True)
     return Instance(
         detail=f"the API server does not reach its instance {pod} at port {STATUS_PORT} ({answer.status})"
     )
@@ -103,7 +107,7 @@ def _of_status(pod: str, status: PgStatus) -> Instance:
         )
     if any(words in status.might_be_unavailable_masked_error for words in NO_SERVER):
         return Instance(role=MemberRole.STOPPED, detail=f"PostgreSQL in its instance {pod} is stopped")
-    return Instance(detail=f"PostgreSQL in its instance {pod} is starting or stopping")
+    return Instance(detail=f"PostgreSQL in its instance {pod} is starting or stopping", is_down=True)
 
 
 async def ask_all(api: DirectRequests, namespace: str, settings: Settings, within_s: float) -> Instance:

@@ -31,14 +31,43 @@ class Metadata(Shape):
     annotations: dict[str, str] = {}
 
 
+class Present(Shape):
+    """An object of which only the presence counts."""
+
+
 class ExternalCluster(Shape):
     name: str
+    connection_parameters: Present | None = None
+    barman_object_store: Present | None = None
+    plugin: Present | None = None
+
+    @property
+    def is_archive(self) -> bool:
+        return self.connection_parameters is None and (self.barman_object_store, self.plugin) != (None, None)
+
+
+class Parameters(msgspec.Struct):
+    archive_timeout: str = "5min"
+    """The operator's default."""
+
+
+class Synchronous(Shape):
+    number: int = 0
+    data_durability: str = "required"
+    standby_names_pre: tuple[str, ...] = ()
+    standby_names_post: tuple[str, ...] = ()
+
+
+class Postgresql(Shape):
+    parameters: Parameters = msgspec.field(default_factory=Parameters)
+    synchronous: Synchronous = msgspec.field(default_factory=Synchronous)
 
 
 class Spec(Shape):
     instances: int = 1
     replica: dict[str, Any] | None = None
     external_clusters: tuple[ExternalCluster, ...] = ()
+    postgresql: Postgresql = msgspec.field(default_factory=Postgresql)
 
 
 class RoleSwitch(Shape):
@@ -49,6 +78,7 @@ class Status(Shape):
     phase: str = ""
     current_primary: str = ""
     target_primary: str = ""
+    ready_instances: int = 0
     instance_names: tuple[str, ...] = ()
     demotion_token: str = ""
     last_promotion_token: str = ""
@@ -72,6 +102,34 @@ class Settings(Shape):
     @property
     def is_copy(self) -> bool:
         return is_copy(self.metadata.name, self.spec.replica)
+
+    @property
+    def is_fed_by_archive(self) -> bool:
+        """A writer is, if it would be as a copy of any other member."""
+        source = self.replica.get("source") if self.is_copy else None
+        entries = [
+            one
+            for one in self.spec.external_clusters
+            if one.name != self.own_name and source in (None, one.name)
+        ]
+        return bool(entries) and all(one.is_archive for one in entries)
+
+    @property
+    def standbys_needed(self) -> int:
+        """The instances beside the primary without which no commit returns. Standbys outside the Cluster cannot be counted."""
+        wanted = self.spec.postgresql.synchronous
+        is_own = not (wanted.standby_names_pre or wanted.standby_names_post)
+        return wanted.number if wanted.data_durability != "preferred" and is_own else 0
+
+    @property
+    def commit_obstacle(self) -> str:
+        needed, has = self.standbys_needed, max(0, self.status.ready_instances - 1)
+        if has >= needed:
+            return ""
+        return (
+            f"postgresql.synchronous needs {needed} ready instances beside the primary, and it has {has}. "
+            "Bring them up, or set `dataDurability: preferred`"
+        )
 
     @property
     def is_fenced(self) -> bool:

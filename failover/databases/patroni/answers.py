@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from failover.databases.postgres_settings import archive_timeout_s, is_on
 from failover.model.codec import digest
 from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Unavailable
@@ -34,6 +35,13 @@ class Program(msgspec.Struct, frozen=True):
     name: str = ""
 
 
+class Standby(msgspec.Struct, frozen=True):
+    """A row of the leader's `pg_stat_replication`."""
+
+    state: str | None = None
+    sync_state: str | None = None
+
+
 class Status(msgspec.Struct, frozen=True):
     """`GET /patroni`. `role` is Patroni's belief, also while PostgreSQL is down; only `xlog` comes from PostgreSQL itself."""
 
@@ -44,6 +52,7 @@ class Status(msgspec.Struct, frozen=True):
     timeline: int | None = None
     database_system_identifier: str = ""
     replication_state: str = ""
+    replication: tuple[Standby, ...] = ()
     pause: bool = False
     cluster_unlocked: bool = False
 
@@ -102,6 +111,13 @@ def look_of(
         obstacle=_obstacle(statuses, config or {}),
         detail="" if config is not None else "Patroni cannot read its configuration from its store",
         version=version_of(config or {}),
+        from_archive=_is_fed_by_archive(standby, leader),
+        archive_timeout_s=archive_timeout_s(
+            _section(_section(config or {}, "postgresql"), "parameters").get("archive_timeout")
+        ),
+        without_primary=leader is None,
+        synchronous=is_strict(config or {}),
+        commit_obstacle=_commit_obstacle(config or {}, leader),
     )
     if leader is None:
         states = ", ".join(f"{name} is {_word(one.state)}" for name, one in statuses.items())
@@ -120,6 +136,41 @@ def look_of(
         received=leader.xlog.received_location,
         streaming=leader.replication_state == "streaming",
         handover=Handover(position=last) if demoted and not look.unsteady else None,
+    )
+
+
+def _section(config: Mapping[str, Any], name: str) -> dict[str, Any]:
+    found = config.get(name)
+    return found if isinstance(found, dict) else {}
+
+
+def _is_fed_by_archive(standby: Mapping[str, Any], leader: Status | None) -> bool:
+    """A standby cluster with a `host` falls back on its `restore_command` while it cannot stream."""
+    streams = leader is not None and leader.replication_state == "streaming"
+    return bool(standby.get("restore_command") or standby.get(KEPT_RESTORE)) and not streams
+
+
+def is_synchronous(config: Mapping[str, Any]) -> bool:
+    mode = config.get("synchronous_mode")
+    return is_on(mode) or str(mode).lower() == "quorum"
+
+
+def is_strict(config: Mapping[str, Any]) -> bool:
+    return is_synchronous(config) and is_on(config.get("synchronous_mode_strict"))
+
+
+def _commit_obstacle(config: Mapping[str, Any], leader: Status | None) -> str:
+    """Patroni lowers `synchronous_node_count` to the instances that it has, but in strict mode never below one."""
+    if leader is None or not is_strict(config):
+        return ""
+    if any(
+        one.sync_state in ("sync", "quorum") if leader.writes else one.state == "streaming"
+        for one in leader.replication
+    ):
+        return ""
+    return (
+        "synchronous_mode_strict is on, and no other instance streams from its leader. Start a second instance, "
+        "or run `patronictl edit-config -s synchronous_mode_strict=false` there"
     )
 
 
@@ -150,12 +201,11 @@ def _obstacle(statuses: Mapping[str, Status], config: Mapping[str, Any]) -> str:
 
 
 def is_paused(config: Mapping[str, Any]) -> bool:
-    return str(config.get("pause")).lower() in ("true", "on", "yes", "1")
+    return is_on(config.get("pause"))
 
 
 def standby_settings(config: Mapping[str, Any]) -> dict[str, Any]:
-    found = config.get("standby_cluster")
-    return found if isinstance(found, dict) else {}
+    return _section(config, "standby_cluster")
 
 
 def version_of(config: Mapping[str, Any]) -> str:

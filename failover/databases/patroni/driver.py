@@ -1,8 +1,9 @@
 """The DatabaseDriver port for Patroni. A member is one Patroni cluster, and `standby_cluster` in its configuration makes it a copy."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import combinations
 from typing import Any, TypeVar
 
 from failover.databases.patroni import answers
@@ -18,6 +19,7 @@ from failover.model.inventory import RightProblem
 from failover.model.permit import Permit
 from failover.model.ports import Clock
 from failover.model.replication import LOOK_TIMEOUT_S, Look, MemberRole
+from failover.model.text import one_line
 
 STATUSES_S, WHOLE_S = LOOK_TIMEOUT_S - 0.8, LOOK_TIMEOUT_S - 0.2
 """From the beginning of a look. One that ran into the caller's limit would lose what the other instances have said."""
@@ -86,7 +88,7 @@ class PatroniDriver:
         elif pods is None or (isinstance(read.error, LocalFault) and pods.pods and not fenced):
             raise read.error
         else:
-            look = Look(detail=f"no instance answers: {read.error}")
+            look = Look(detail=f"no instance answers: {read.error}", without_primary=not pods.pods)
         look = replace(look, instances=max(1, len(names), pods.replicas if pods else 0))
         if pods is None or not fenced:
             return look
@@ -158,13 +160,16 @@ class PatroniDriver:
             await _configure(permit, change, read, answers.as_writer)
 
     async def check(self) -> tuple[RightProblem, ...]:
+        readings: dict[ClusterName, Reading] = {}
+
         async def of(member: DatabaseMember) -> list[RightProblem]:
-            return list(dict.fromkeys([one async for one in self._problems(member)]))
+            read = readings[member.cluster] = await self._read(member, patience=3.0)
+            return list(dict.fromkeys([one async for one in self._problems(member, read)]))
 
-        return tuple(one for some in await asyncio.gather(*map(of, self._database.members)) for one in some)
+        found = await asyncio.gather(*map(of, self._database.members))
+        return (*(one for some in found for one in some), *_repeated_names(readings))
 
-    async def _problems(self, member: DatabaseMember) -> AsyncIterator[RightProblem]:
-        read = await self._read(member, patience=3.0)
+    async def _problems(self, member: DatabaseMember, read: Reading) -> AsyncIterator[RightProblem]:
         until = asyncio.get_running_loop().time() + 3 * WHOLE_S
         proofs = [(one.name, one.prove_access()) for one in read.instances if one.name in read.statuses]
         if (pods := read.pods) is not None:
@@ -196,6 +201,19 @@ class PatroniDriver:
 
     async def close(self) -> None:
         await self._client.close()
+
+
+def _repeated_names(readings: Mapping[ClusterName, Reading]) -> Iterator[RightProblem]:
+    """A standby cluster connects under its instance's name, and can then pass for the writer's synchronous standby."""
+    names = {at: {one.patroni.name for one in read.statuses.values()} - {""} for at, read in readings.items()}
+    for first, second in combinations(sorted(readings), 2):
+        if same := sorted(names[first] & names[second]):
+            synchronous = any(answers.is_synchronous(readings[one].config or {}) for one in (first, second))
+            sentence = (
+                f"its instance {one_line(same[0], 80)} has the same name as one at {first}. With synchronous_mode, a failover inside "
+                "a member can then lose commits: give every instance of all members a name of its own"
+            )
+            yield RightProblem(target=second, sentence=sentence, warning=not synchronous)
 
 
 async def _read_statuses(read: Reading, until: float) -> None:

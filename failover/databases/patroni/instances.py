@@ -43,6 +43,7 @@ class Client:
         bundle = read_certificates(database.ca_file)
         self._tls: ssl.SSLContext | bool = ssl.create_default_context(cadata=bundle) if bundle else True
         self._session: aiohttp.ClientSession | None = None
+        self._answered: set[str] = set()
 
     async def request(self, url: str, path: str, body: Any = None, permit: Permit | None = None) -> Answer:
         """A GET, or with a body a PATCH. Only that needs the password, which is read anew each time."""
@@ -69,12 +70,15 @@ class Client:
         except aiohttp.ClientConnectorCertificateError as error:
             raise LocalFault(f"{why_it_broke(error)}; name its authority under `caFile`") from None
         except (aiohttp.ClientConnectorDNSError, aiohttp.InvalidURL):
+            if url in self._answered:  # the lost region may have served that name
+                raise Unavailable(f"the name of {url} no longer resolves") from None
             raise LocalFault(f"the name of {url} cannot be resolved; check `urls`") from None
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
             raise Unavailable(f"{url} cannot be reached ({why_it_broke(error)})") from None
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
             kind = Unavailable if permit is None else OutcomeUnknown
             raise kind(f"{url} gave no usable answer ({why_it_broke(error)})") from None
+        self._answered.add(url)
         if answer.status in REFUSALS:
             raise LocalFault(f"{url}: {REFUSALS[answer.status]} ({answer.status})")
         return answer

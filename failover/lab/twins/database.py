@@ -57,7 +57,10 @@ class MemberFaults:
 
 @dataclass(slots=True)
 class TwinMember:
-    """`source`: whom it is told to follow; None for a writer. `due`: when its instances take up the role of its settings."""
+    """`source`: whom it is told to follow; None for a writer. `due`: when its instances take up the role of its settings.
+
+    `strict`: it commits only with a second instance.
+    """
 
     cluster: ClusterName
     source: ClusterName | None
@@ -69,6 +72,7 @@ class TwinMember:
     handover: Handover | None = None
     timeline: int = 1
     instances: int = 1
+    strict: bool = False
     version: int = 1
     epoch: int = 0
     connected_at: float = float("-inf")
@@ -78,6 +82,10 @@ class TwinMember:
     @property
     def configured(self) -> MemberRole:
         return MemberRole.STOPPED if self.fenced else MemberRole.COPY if self.source else MemberRole.WRITER
+
+    @property
+    def is_blocked(self) -> bool:
+        return self.strict and self.instances < 2
 
     @property
     def runs(self) -> bool:
@@ -99,6 +107,8 @@ class DatabaseWorld:
         self.acknowledged: list[Write] = []
         self.idle = False
         """No client writes."""
+        self.archive_timeout_s: float | None = None
+        """With a value, copies do not stream: they get the log once in this time, and when the writer is demoted."""
         self.changes: list[DatabaseChange] = []
         self.on_change: Callable[[DatabaseChange], None] = lambda change: None
         """Gets each change just before it is made."""
@@ -123,7 +133,7 @@ class DatabaseWorld:
                 self._replicate(member)
             for member in self.members.values():
                 self._settle(member)
-                if member.runs and member.role is MemberRole.WRITER and not self.idle:
+                if member.runs and member.role is MemberRole.WRITER and not (self.idle or member.is_blocked):
                     self.acknowledged.append(self._append(member, now.wall_of(self._at)))
 
     def clone(self, cluster: ClusterName, source: ClusterName) -> None:
@@ -164,6 +174,12 @@ class DatabaseWorld:
         source = self.members.get(member.source) if member.source else None
         if source is None or member.role is not MemberRole.COPY or not (member.runs and source.runs):
             return
+        if (
+            self.archive_timeout_s
+            and source.role is MemberRole.WRITER
+            and self._at % self.archive_timeout_s >= WRITE_EVERY_S
+        ):
+            return
         held = len(member.log)
         same = held <= len(source.log) and member.log[-1:] == source.log[held - 1 : held] * bool(held)
         if same and member.system == source.system and not (member.faults.cut or source.faults.cut):
@@ -196,7 +212,9 @@ class DatabaseWorld:
             history=str(member.timeline),
             position=position,
             received=position if role is MemberRole.COPY else None,
-            streaming=role is MemberRole.COPY and self._at - member.connected_at < RECEIVER_TIMEOUT_S,
+            streaming=role is MemberRole.COPY
+            and not self.archive_timeout_s
+            and self._at - member.connected_at < RECEIVER_TIMEOUT_S,
             source=member.source,
             handover=handover,
             instances=member.instances,
@@ -204,6 +222,11 @@ class DatabaseWorld:
             obstacle="it is paused: resume it" if member.faults.paused else "",
             detail="its instance does not answer" if role is MemberRole.UNKNOWN else "",
             version=str(member.version),
+            from_archive=bool(self.archive_timeout_s),
+            archive_timeout_s=self.archive_timeout_s,
+            without_primary=role is MemberRole.UNKNOWN,
+            synchronous=member.strict,
+            commit_obstacle="strict mode needs a second instance: start one" if member.is_blocked else "",
         )
 
     def change(self, change: DatabaseChange, epoch: int) -> None:

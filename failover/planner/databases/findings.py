@@ -5,19 +5,20 @@ from dataclasses import dataclass
 
 from failover.model.ids import ClusterName
 from failover.model.reasons import Refusal
-from failover.model.replication import ELECTION_S, FRESH_S, MemberRole
+from failover.model.replication import FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
 from failover.planner.databases.deposed import beyond_history, owed_fences
-from failover.planner.databases.promoting import RECEIVES_S, command_for_writer
+from failover.planner.databases.evidence import is_seen_without_writer
+from failover.planner.databases.promoting import command_for_writer
 from failover.planner.databases.situation import NO_WRITER, Situation, clock_text
-from failover.planner.databases.switching import lossless_target
+from failover.planner.databases.switching import awaits_first_segment, lossless_target
 from failover.planner.databases.writer_steps import name_change
 
 PATIENCE_S = 30.0
 """A restart of an instance is over sooner."""
 MOVE_S = 50.0
-"""A demotion and a promotion together are over sooner. So is the choice of a new instance within the writer's cluster."""
+"""A demotion and a promotion together are over sooner."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,9 +41,15 @@ def findings_of(
     if not moving and not found.writes(found.state.writer):
         rows += [*_no_writer(found, why), *_diverged(found)]
     elif not moving:
-        rows += [*_diverged(found), *_copies(found), *_obstacles(found), *_name(found, snapshot)]
+        rows += [
+            *_no_commits(found),
+            *_diverged(found),
+            *_copies(found),
+            *_obstacles(found),
+            *_name(found, snapshot),
+        ]
     else:
-        rows += _slow_move(found)
+        rows += [*_slow_move(found), *_no_commits(found)]
     return rows
 
 
@@ -54,6 +61,17 @@ def _slow_move(found: Situation) -> Iterator[Finding]:
     summary = f"no member of database {found.name} answers as its writer"
     sentence = f"{capitalised(summary)} for over {MOVE_S:.0f} s. Its move still waits: look at the member that the run names."
     yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
+
+
+def _no_commits(found: Situation) -> Iterator[Finding]:
+    """A writer that acknowledges nothing is no writer to its clients, so the page `no-writer` goes on."""
+    writer = found.state.writer
+    if writer is None or not found.writes(writer) or (since := found.member(writer).blocked_mono) is None:
+        return
+    if found.now.mono - since >= PATIENCE_S:
+        summary = f"the writer of {found.name} at {writer} commits nothing"
+        sentence = f"{capitalised(summary)}: {found.member(writer).look.commit_obstacle}."
+        yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
 def _two_writers(found: Situation, *, fencing: bool) -> Iterator[Finding]:
@@ -135,10 +153,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
             if found.manual
             else f"does not answer as one ({found.silence(writer)})"
         )
-    if state.may_be_electing(now) and state.silent_s(now) >= MOVE_S and _is_seen_without_writer(found):
-        yield _slow_election(found)
-        return
-    if early or not (lost or stopped or _is_seen_without_writer(found)):
+    if early or not (lost or stopped or is_seen_without_writer(found)):
         summary = f"the writer of {found.name} cannot be seen"
         yield Finding(
             code="database-unseen",
@@ -157,6 +172,8 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         advice = f"If {stopped} is made the writer, nothing more is lost."
     else:
         advice = f"If {copy} is promoted, {found.may_be_lost(copy)}."
+    if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
+        advice += f" No commit will return there yet: {obstacle}."
     waits = f" Automation waits: {why}." if why else ""
     commands = (command_for_writer(found, copy),) if copy is not None else ()
     if forked is not None:
@@ -170,15 +187,6 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
     )
 
 
-def _slow_election(found: Situation) -> Finding:
-    summary = f"database {found.name} has no writer"
-    sentence = (
-        f"{summary} for over {MOVE_S:.0f} s. Its instances at {found.state.writer} may still choose a new one, so no copy is "
-        f"promoted in the first {ELECTION_S:.0f} s. Look at them."
-    )
-    return Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
-
-
 def _forked_copies(found: Situation) -> list[ClusterName]:
     """The copies of this database whose history has parted from the writer's."""
     return [
@@ -187,20 +195,6 @@ def _forked_copies(found: Situation) -> list[ClusterName]:
         if one.diverged and one.look.system in ("", found.state.seen.system)
         if found.answers_as(one.cluster, MemberRole.COPY) and not found.is_lost(one.cluster)
     ]
-
-
-def _is_seen_without_writer(found: Situation) -> bool:
-    """A writer that only we cannot reach is unknown. Its own cluster, or its copies, have to say that it is gone."""
-    now, writer = found.now, found.state.writer
-    if writer is None:
-        return all(found.member(name).answers(now) for name in found.database.clusters)
-    if found.member(writer).answers(now) and found.member(writer).look.read_only:
-        return True
-    copies = [found.member(name) for name in found.copies()]
-    if found.member(writer).our_fault or any(one.look.streaming for one in copies):
-        return False
-    silent = all(one.grew_mono is not None and now.mono - one.grew_mono >= RECEIVES_S for one in copies)
-    return silent and (found.member(writer).answers(now) or bool(copies))
 
 
 def _others(found: Situation) -> list[ClusterName]:
@@ -268,24 +262,20 @@ def _obstacles(found: Situation) -> Iterator[Finding]:
 
 
 def _behind(found: Situation, name: ClusterName) -> str:
-    state, now, limit_s = found.state, found.now, found.database.max_lag_s
-    lag_s, safe = state.lag_s(name, now), found.safe_until(name)
-    began = now.mono if state.seen.began_mono is None else state.seen.began_mono
-    settled_s = min(
-        now.mono - began,
-        # The wall clock may have been set back since.
-        abs((now.wall - state.record.at).total_seconds()) if state.record.at else limit_s + PATIENCE_S,
+    now, safe, lag_s = found.now, found.safe_until(name), found.state.lag_s(name, found.now)
+    is_early = found.settled_s() < PATIENCE_S or (
+        awaits_first_segment(found, name) and found.answers_as(name, MemberRole.COPY)
     )
-    if settled_s < PATIENCE_S or (lag_s is not None and lag_s <= limit_s):
+    if is_early or (lag_s is not None and lag_s <= found.usual_lag_s(name)):
         return ""
     has = (
-        f"it has the writes until {clock_text(safe, now)}, and maxLag is {limit_s:g} s"
+        f"it has the writes until {clock_text(safe, now)}, and {found.lag_rule(name)}"
         if safe
         else "it was not seen to follow the writer"
     )
     if not found.answers_as(name, MemberRole.COPY):
         return f"{has}. It does not answer as a copy: {found.silence(name)}"
-    return f"{has}. See to its replication"
+    return f"{has}. See to {'the archive that feeds it' if found.member(name).look.from_archive else 'its replication'}"
 
 
 def _name(found: Situation, snapshot: Snapshot) -> Iterator[Finding]:

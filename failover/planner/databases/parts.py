@@ -1,6 +1,6 @@
 """Adds the part of each database to a plan, and ties the steps of the applications beside it to its writer."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from failover.model.database_steps import DatabaseMove, WaitServedStep, Way
@@ -16,6 +16,7 @@ from failover.planner.databases.following import following_steps
 from failover.planner.databases.situation import Decision
 from failover.planner.databases.together import left_out_together, with_known_needs
 from failover.planner.databases.writer_steps import (
+    commit_steps,
     follow_notes,
     follow_steps,
     name_change,
@@ -171,9 +172,12 @@ def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
     following = following_steps(fleet, decision, parts, reached)
     steps += following
     steps += () if urgent else new_copy_steps(decision, (*reached, *ids(following)))
+    steps += commit_steps(
+        decision, steady and (*steady, *ids(one for one in steps if isinstance(one, ChangeRecordsStep)))
+    )
     own = replace(
         own,
-        notes=(*_notes(decision), *follow_notes(decision)),
+        notes=(*_notes(decision), *_cautions(decision), *follow_notes(decision)),
         held_back=(name,) if isinstance(name, Refusal) else (),
     )
     tied = {part.plan.application: _tied(part, decision, steady, following) for part in beside}
@@ -220,6 +224,15 @@ def _tied(
     return replace(
         part, plan=replace(part.plan, mode=decision.situation.mode), steps=tuple(map(tie, part.steps))
     )
+
+
+def _cautions(decision: Decision) -> Iterator[str]:
+    found, target = decision.situation, decision.target
+    assert target is not None
+    if obstacle := found.member(target).look.commit_obstacle:
+        yield f"no commit will return at {target}, so the run ends partial: {obstacle}"
+    if decision.way is Way.PLANNED and (wait_s := found.state.archive_wait_s(target)):
+        yield f"an archive feeds {target}: the run first waits up to {wait_s:g} s for a segment, while writes go on"
 
 
 def _notes(decision: Decision) -> tuple[str, ...]:

@@ -8,13 +8,12 @@ from failover.model.ids import ClusterName, Subject
 from failover.model.reasons import Refusal
 from failover.model.replication import MemberRole
 from failover.model.verdict import VerdictKind
+from failover.planner.databases.evidence import RECEIVES_S, is_seen_without_writer
 from failover.planner.databases.situation import NO_WRITER, Decision, Situation, clock_text, stays
 from failover.planner.databases.switching import lossless_target, too_far_behind
 
 SILENT_S = 10.0
 """A writer that is silent for a shorter time is not lost."""
-RECEIVES_S = 20.0
-"""A copy that has received something this lately has a writer that lives."""
 
 
 def after_loss(found: Situation, sources: Collection[ClusterName]) -> Decision:
@@ -57,7 +56,10 @@ def _why_not(found: Situation, writer: ClusterName, target: ClusterName) -> str:
         return f"its writer at {writer} may answer again in a moment"
     if obstacle := found.member(target).look.obstacle:
         return f"the copy at {target} cannot be promoted: {obstacle}"
-    if too_far_behind(found, target, _failed_mono(found, writer)):
+    if found.assumed_down and state.archive_wait_s(target) > found.database.max_lag_s:
+        return f"an archive feeds the copy at {target}, so it is mostly further behind than maxLag"
+    lag_s = state.lag_s(target, now, since_mono=_failed_mono(found, writer))
+    if not found.manual and (lag_s is None or lag_s > found.database.max_lag_s):
         return f"the copy at {target} was not within maxLag when the failure began"
     for name in found.database.clusters:
         member = found.member(name)
@@ -115,7 +117,15 @@ def receives(found: Situation, cluster: ClusterName) -> bool:
 def by_person(found: Situation, target: ClusterName, overrides: Collection[str]) -> Decision:
     """A person accepts the loss. Every other member that may write is fenced where that can be done, and deposed."""
     state, now = found.state, found.now
-    refusals = [one for one in (_unfit(found, target), _writer_answers(found), _behind(found, target)) if one]
+    refusals = [
+        one
+        for one in (
+            _unfit(found, target),
+            _writer_answers(found) or _may_write(found, target),
+            _behind(found, target),
+        )
+        if one
+    ]
     if refusal := next((one for one in refusals if not one.overridable or one.code not in overrides), None):
         return stays(found, refusal)
     rivals = [
@@ -165,6 +175,18 @@ def _writer_answers(found: Situation) -> Refusal | None:
     sentence = (
         f"the writer of {found.name} at {writer} answers: `failover database switch` moves it without loss"
     )
+    return found.refuse("writer-answers", sentence)
+
+
+def _may_write(found: Situation, target: ClusterName) -> Refusal | None:
+    """With an archive, nothing but the writer's own cluster can show that it has stopped."""
+    writer = found.state.writer
+    if writer in (None, target) or not found.member(target).look.from_archive or found.writes(target):
+        return None
+    assert writer is not None
+    if found.is_lost(writer) or found.member(writer).is_fenced or is_seen_without_writer(found):
+        return None
+    sentence = f"nothing shows that the writer of {found.name} at {writer} has stopped ({found.silence(writer)}): ask the database itself first"
     return found.refuse("writer-answers", sentence)
 
 

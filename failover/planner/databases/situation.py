@@ -9,7 +9,7 @@ from failover.model.databases import Database, Driver, part_name
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Mode, Policy
 from failover.model.reasons import Refusal
-from failover.model.replication import DatabaseState, MemberRole, MemberState
+from failover.model.replication import ARCHIVING_S, DatabaseState, MemberRole, MemberState
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 
@@ -88,6 +88,27 @@ class Situation:
 
     def safe_until(self, cluster: ClusterName) -> datetime | None:
         return self.state.safe_until(cluster, self.now)
+
+    def usual_lag_s(self, cluster: ClusterName) -> float:
+        """The lag beyond which this copy counts as behind. An automatic promotion goes by `maxLag` alone."""
+        return self.database.max_lag_s + (
+            0.0 if self.database.sets_max_lag else self.state.archive_wait_s(cluster)
+        )
+
+    def lag_rule(self, cluster: ClusterName) -> str:
+        """That limit as a clause, such as "maxLag is 30 s"."""
+        limit_s, wait_s = self.usual_lag_s(cluster), self.state.archive_wait_s(cluster)
+        if not wait_s:
+            return f"maxLag is {limit_s:g} s"
+        rule = "maxLag is" if self.database.sets_max_lag else "its limit is"
+        return f"{rule} {limit_s:g} s, with an archive_timeout of {wait_s - ARCHIVING_S:g} s"
+
+    def settled_s(self) -> float:
+        """For how long this controller has watched the present writer."""
+        began, at, now = self.state.seen.began_mono, self.state.record.at, self.now
+        # The wall clock may have been set back since.
+        promoted_s = abs((now.wall - at).total_seconds()) if at else float("inf")
+        return min(0.0 if began is None else now.mono - began, promoted_s)
 
     def may_be_lost(self, cluster: ClusterName) -> str:
         """What a promotion of this copy costs, as a clause."""

@@ -38,6 +38,10 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
             else f"a person has to promote {copy}"
         )
         then = f"{who}, and {found.may_be_lost(copy)}" if copy is not None else "no copy could take over"
+        if copy is not None and (wait_s := found.state.archive_wait_s(copy)):
+            then += f"; an archive feeds {copy}, so a loss can take the writes of {wait_s:g} s"
+        if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
+            then, automatic = f"{then}; no commit would return there: {obstacle}", False
         yield LostWriter(
             database=found.database.name,
             writer=writer,

@@ -28,7 +28,15 @@ def _to(found: Situation, target: ClusterName, overrides: Collection[str]) -> De
         return _without_writer(found, target)
     assert state.writer is not None
     refusal = _not_ready(found, state.writer) or _not_following(found, target) or _not_ready(found, target)
-    behind = None if refusal else too_far_behind(found, target)
+    if (
+        not refusal
+        and (obstacle := found.member(target).look.commit_obstacle)
+        and not found.member(state.writer).look.commit_obstacle
+    ):
+        refusal = found.refuse(
+            "member-not-ready", f"no commit of {found.name} would return at {target}: {obstacle}"
+        )
+    behind = None if refusal or awaits_first_segment(found, target) else too_far_behind(found, target)
     if refusal := refusal or (None if "copy-behind" in overrides else behind):
         return stays(found, refusal)
     return Decision(
@@ -68,19 +76,29 @@ def _not_following(found: Situation, target: ClusterName) -> Refusal | None:
         return found.refuse(
             "copy-diverged", f"{head} is no copy: {member.diverged}. Save its data, and clone it anew"
         )
-    if not member.follows:
+    if not member.follows and not awaits_first_segment(found, target):
         return found.refuse("no-copy", f"{head} was not seen to follow the writer: mend its replication")
     return None
 
 
-def too_far_behind(found: Situation, target: ClusterName, since_mono: float | None = None) -> Refusal | None:
-    lag_s, limit_s = found.state.lag_s(target, found.now, since_mono=since_mono), found.database.max_lag_s
+def awaits_first_segment(found: Situation, copy: ClusterName) -> bool:
+    """Whether it is too early to tell that an archive feeds this copy: we, or the writer, have only just begun."""
+    wait_s = found.state.archive_wait_s(copy)
+    return (
+        bool(wait_s)
+        and not found.member(copy).follows
+        and found.settled_s() < wait_s + found.database.max_lag_s
+    )
+
+
+def too_far_behind(found: Situation, target: ClusterName) -> Refusal | None:
+    lag_s, limit_s = found.state.lag_s(target, found.now), found.usual_lag_s(target)
     if found.manual or (lag_s is not None and lag_s <= limit_s):
         return None
     how = (
         "was never seen to be current"
         if lag_s is None
-        else f"is {lag_s:.0f} s behind, and maxLag is {limit_s:g} s"
+        else f"is {lag_s:.0f} s behind, and {found.lag_rule(target)}"
     )
     return found.refuse("copy-behind", f"the copy of {found.name} at {target} {how}")
 

@@ -21,8 +21,11 @@ DEADLINES_S = {
     Until.LAST_POSITION: 120.0,
     Until.STEADY: 600.0,
     Until.FOLLOWS: 600.0,
+    Until.COMMITS: 60.0,
 }
 """A smart shutdown of CloudNativePG waits 180 s for open connections. Aurora's failover takes minutes."""
+FORESEEN_S = 5.0
+"""For a wait whose failure the plan has announced."""
 DEMOTED_FOLLOWS_S = 120.0
 """A demoted writer has nothing to rewind, so it gets less time than one that rejoins."""
 
@@ -61,7 +64,15 @@ class Chain:
         )
         self.needs, self.steps = (step.id,), (*self.steps, step)
 
-    def wait(self, until: Until, cluster: ClusterName, reason: str, deadline_s: float | None = None) -> None:
+    def wait(
+        self,
+        until: Until,
+        cluster: ClusterName,
+        reason: str,
+        deadline_s: float | None = None,
+        *,
+        archive_s: float = 0.0,
+    ) -> None:
         lag_s = self.database.max_lag_s if until in (Until.CAUGHT_UP, Until.LAST_POSITION) else 0.0
         step = WaitDatabaseStep(
             id=StepId(f"{until}:{self.database.name}:{cluster}"),
@@ -70,7 +81,7 @@ class Chain:
             database=self.database.name,
             cluster=cluster,
             until=until,
-            deadline_s=deadline_s or DEADLINES_S[until] + lag_s,
+            deadline_s=(deadline_s or DEADLINES_S[until] + lag_s) + archive_s,
             needs=self.needs,
             reason=reason,
         )
@@ -96,14 +107,20 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
         return chain
     former = record.demoted if writer == target and way is Way.PLANNED else writer
     if way is Way.PLANNED and database.driver.demotes_first and former is not None:
+        archive_s = found.state.archive_wait_s(target, former)
         if found.writes(former):
-            chain.wait(Until.CAUGHT_UP, target, f"the copy at {target} must still follow before writes pause")
+            chain.wait(
+                Until.CAUGHT_UP,
+                target,
+                f"the copy at {target} must still follow before writes pause",
+                archive_s=archive_s,
+            )
         if found.writes(former) or record.handover is None:
             chain.change(
                 DatabaseAction.DEMOTE, former, f"{former} stops writing, and becomes a copy", other=target
             )
             chain.wait(Until.DEMOTED, former, f"{former} must tell its last position")
-        chain.wait(Until.LAST_POSITION, target, f"{target} must have every write")
+        chain.wait(Until.LAST_POSITION, target, f"{target} must have every write", archive_s=archive_s)
     for name in decision.fences:
         chain.fence(name)
     reason = f"{target} {'stays' if found.writes(target) else 'becomes'} the writer"
@@ -155,7 +172,27 @@ def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step,
     database, chain = found.database, Chain(found.database, part_name(found.database.name), needs)
     if decision.way is Way.PLANNED and database.driver.demotes_first and former is not None:
         reason = f"{former} must follow {decision.target} as a copy"
-        chain.wait(Until.FOLLOWS, former, reason, DEMOTED_FOLLOWS_S + database.max_lag_s)
+        chain.wait(
+            Until.FOLLOWS,
+            former,
+            reason,
+            DEMOTED_FOLLOWS_S + database.max_lag_s,
+            archive_s=found.state.archive_wait_s(former, decision.target),
+        )
+    return chain.steps
+
+
+def commit_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
+    """`done` means that commits return. Nothing waits for this step: once the cause is mended, clients should be in place."""
+    found, target = decision.situation, decision.target
+    chain = Chain(found.database, part_name(found.database.name), needs)
+    if target is not None and needs and (look := found.member(target).look).synchronous:
+        chain.wait(
+            Until.COMMITS,
+            target,
+            f"commits must return at {target}",
+            FORESEEN_S if look.commit_obstacle else None,
+        )
     return chain.steps
 
 
