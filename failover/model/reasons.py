@@ -15,6 +15,8 @@ FAILING_CHECK = "failing-check"
 
 WORKLOAD_MISSING = "workload-missing"
 """The code of a workload that the policy lists and that exists in no cluster. It holds back nothing else."""
+SHELL_PROMPT = "$ "
+"""Begins a line of a refusal's evidence that is a command to copy. It is never wrapped."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

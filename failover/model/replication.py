@@ -70,6 +70,10 @@ class Look:
     """Its role is unknown, but every instance answers, and none takes writes."""
     version: str = ""
     """The precondition of a change."""
+    own_name: str = later("")
+    """Its name in the other members' settings."""
+    timeline: int | None = later(None)
+    archives_by_plugin: bool = later(False)
     from_archive: bool = later(False)
     """As a copy, it replays whole segments from a WAL archive, and has no connection to the writer."""
     archive_timeout_s: float | None = later(None)

@@ -120,7 +120,7 @@ def test_the_old_writer_is_fenced_at_its_return_and_the_failback_waits_for_its_r
         assert "bytes of log beyond the new history" in fleet.conditions()["copy-diverged"].sentence
         with pytest.raises(Refused, match="no copy yet"):
             await fleet.carry_out("failback", "north")
-        with pytest.raises(Refused, match="By hand: 1"):
+        with pytest.raises(Refused, match="By hand:"):
             await fleet.type(*fleet.conditions()["copy-diverged"].commands)
         fleet.orders.clone(NORTH, SOUTH)
         await fleet.clock.sleep(10)

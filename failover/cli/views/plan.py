@@ -9,6 +9,7 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, step_subject, workload
 from failover.cli.views.objects import object_changes
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
+from failover.model.reasons import SHELL_PROMPT
 
 Row = dict[str, Any]
 
@@ -68,7 +69,10 @@ def _notes_and_refusals(answer: Row) -> None:
     render.line()
     for text in lines:
         bare = text.lstrip()
-        render.paragraph(bare, indent=text.removesuffix(bare))
+        if bare.startswith(SHELL_PROMPT):
+            render.line(text)
+        else:
+            render.paragraph(bare, indent=text.removesuffix(bare))
 
 
 def domain_of(plan: Row) -> str:

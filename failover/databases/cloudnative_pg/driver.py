@@ -85,6 +85,8 @@ class CloudNativePGDriver:
             obstacle=next(settings.obstacles(others), ""),
             detail=HIBERNATED if asleep else instance.detail if instance.role is MemberRole.UNKNOWN else "",
             version=settings.version,
+            own_name=settings.own_name,
+            archives_by_plugin=any(one.is_wal_archiver for one in settings.spec.plugins),
             from_archive=settings.is_fed_by_archive,
             archive_timeout_s=archive_timeout_s(settings.spec.postgresql.parameters.archive_timeout),
             without_primary=instance.role is MemberRole.UNKNOWN

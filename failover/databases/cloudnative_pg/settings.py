@@ -46,6 +46,10 @@ class ExternalCluster(Shape):
         return self.connection_parameters is None and (self.barman_object_store, self.plugin) != (None, None)
 
 
+class Plugin(Shape):
+    is_wal_archiver: bool = msgspec.field(name="isWALArchiver", default=False)
+
+
 class Parameters(msgspec.Struct):
     archive_timeout: str = "5min"
     """The operator's default."""
@@ -67,6 +71,7 @@ class Spec(Shape):
     instances: int = 1
     replica: dict[str, Any] | None = None
     external_clusters: tuple[ExternalCluster, ...] = ()
+    plugins: tuple[Plugin, ...] = ()
     postgresql: Postgresql = msgspec.field(default_factory=Postgresql)
 
 

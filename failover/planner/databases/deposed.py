@@ -7,6 +7,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.replication import Deposed, MemberRole
 from failover.model.steps import Step
+from failover.planner.databases.rebuilding import steps_by_hand
 from failover.planner.databases.situation import Situation, clock_text
 from failover.planner.databases.writer_steps import Chain
 
@@ -78,41 +79,21 @@ def _not_by_us(found: Situation, deposed: Deposed, *, discards: bool) -> Refusal
         )
     cannot, member = f"The driver {driver} cannot discard that. By hand", found.member(cluster)
     if driver is Driver.PATRONI:
-        if found.answers_as(cluster, MemberRole.WRITER) or found.answers_as(cluster, MemberRole.COPY):
+        runs = found.answers_as(cluster, MemberRole.WRITER) or found.answers_as(cluster, MemberRole.COPY)
+        timeline = member.look.timeline
+        if runs and timeline is not None and timeline == found.member(writer).look.timeline:
+            cannot = f"Both are on timeline {timeline}, so Patroni would rewind nothing. By hand"
+        elif runs:
             return None
-        if member.answers(found.now) and member.look.configured is MemberRole.COPY:
+        elif member.answers(found.now) and member.look.configured is MemberRole.COPY:
             sentence = (
                 f"Patroni at {cluster} is told to follow already, and does not run as a copy yet: see its log"
             )
             return found.refuse("rejoin-under-way", sentence)
-        if not found.database.can_fence(cluster):
+        elif not found.database.can_fence(cluster):
             cannot = "Patroni rewinds only a member that runs: start it where no client reaches it, and give this again. Or by hand"
-    steps = "; ".join(f"{number}. {one}" for number, one in enumerate(_by_hand(found, cluster, writer), 1))
-    return found.refuse("by-hand", f"{beyond_history(found, deposed)}. {cannot}: {steps}")
-
-
-def _by_hand(found: Situation, cluster: ClusterName, writer: ClusterName) -> tuple[str, ...]:
-    member, source = found.database.member(cluster), found.database.member(writer)
-    kubectl, last = f"kubectl --namespace {member.namespace}", "failover notices when it follows"
-    if found.database.driver is Driver.AURORA_GLOBAL:
-        return (
-            "copy the snapshot rds:unplanned-global-failover-… if you need it",
-            "AWS rebuilds the cluster by itself",
-            last,
-        )
-    if found.database.driver is Driver.PATRONI:
-        return (
-            f"in {cluster}, save its data directories if you need them, and empty them",
-            "remove its keys from Patroni's store (`patronictl remove`)",
-            f"set bootstrap.dcs.standby_cluster to {source.host}:{source.port}, and start it again",
-            last,
-        )
-    return (
-        f"in {cluster}, snapshot its volumes if you need them",
-        f"`{kubectl} delete clusters.postgresql.cnpg.io {member.name}`",
-        f"create it again with bootstrap.pg_basebackup.source, replica.primary and replica.source naming {source.name}",
-        last,
-    )
+    sentence = f"{beyond_history(found, deposed)}. {cannot}:"
+    return found.refuse("by-hand", sentence, *steps_by_hand(found, deposed, writer))
 
 
 def beyond_history(found: Situation, deposed: Deposed) -> str:
