@@ -83,7 +83,7 @@ class DatabaseSpec(Document):
     max_lag: Duration = Field(
         MAX_LAG_S,
         description="A copy that is further behind warns, takes no planned move, and is not promoted by automation. At least 5s. "
-        "If it is not set, a copy that an archive feeds may also lag by `archive_timeout` and 30 s, except for an automatic promotion.",
+        "If it is not set, a copy that an archive feeds may also lag by `archive_timeout` and 60 s, except for an automatic promotion.",
     )
     rpo: Duration | None = Field(
         None,

@@ -220,7 +220,7 @@ def test_under_approve_the_promotion_waits_with_the_applications_beside_it() -> 
     play(story, with_cart(database_policy(**UNFENCED), beside=False, mode=Mode.APPROVE))
 
 
-@pytest.mark.parametrize(("seconds", "pages"), [(40, 0), (90, 1)])
+@pytest.mark.parametrize(("seconds", "pages"), [(40, 0), (110, 0), (150, 1)])
 def test_a_failover_inside_a_member_pages_only_if_slow_and_a_fork_under_the_copy_is_named(
     seconds: int, pages: int
 ) -> None:
@@ -252,7 +252,7 @@ def test_a_writer_that_is_unwell_pages_only_if_it_is_seen_to_be_gone(
 ) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         setattr(fleet.faults(NORTH), fault, True)
-        await fleet.clock.sleep(90)
+        await fleet.clock.sleep(130)
         assert (set(fleet.conditions()), bool(fleet.pages())) == ({code}, pages)
 
     play(story, database_policy(promote=Promote.WHEN_FENCED))
@@ -404,7 +404,7 @@ def test_a_copy_with_writes_that_the_writer_has_lost_is_named_also_once_the_writ
         fleet.orders.members[NORTH].instances, fleet.faults(NORTH).crashed = 2, True
         await fleet.clock.sleep(20)
         assert (set(fleet.conditions()), fleet.pages()) == ({"copy-diverged", "database-unseen"}, set())
-        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=45)
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=135)
         assert "may still choose a new one" in fleet.conditions()["no-writer"].sentence
         await fleet.until(lambda: bool(fleet.conditions()["no-writer"].commands), seconds=105)
         await fleet.type(fleet.conditions()["no-writer"].commands[0])

@@ -1,6 +1,7 @@
 """Two regions with CloudNativePG, the shipped controller with the rights of `failover rbac`, and a client that writes."""
 
 import json
+import shlex
 import signal
 import subprocess
 import threading
@@ -132,6 +133,17 @@ class PostgresFleet(RealFleet):
             return [name for name in names if self.runs(f"controller-{name}")]
 
         return leaders(self.until(leaders, PATIENCE_S))[0]
+
+    def shell(self, command: str) -> None:
+        """Runs a command line in which `kubectl --context CLUSTER` reaches that cluster as its administrator."""
+        cases = (f'{name}) {shlex.join(self._kubectl_line(name, ()))} "${{@:3}}";;' for name in self.regions)
+        script = (
+            f'set -o pipefail; kubectl() {{ case "$2" in {" ".join(cases)} *) false;; esac; }}; {command}'
+        )
+        done = subprocess.run(
+            ["bash", "-c", script], cwd=self.folder, capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
 
     def field(self, cluster: str, path: str, of: str = MEMBER) -> str:
         """As kubectl tells it."""

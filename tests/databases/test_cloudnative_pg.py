@@ -23,7 +23,6 @@ from tests.databases.cloudnative_pg_fleet import (
     SOUTH,
     WRITER_NAME,
     PostgresFleet,
-    member_manifest,
     postgres_fleet,
 )
 from tests.servers.cloudnative_pg.regions import PATIENCE_S
@@ -241,13 +240,13 @@ def test_a_partition_promotes_nothing(fleet: PostgresFleet, promote: str) -> Non
     )
 
 
-def clone_anew(fleet: PostgresFleet, cluster: str, writer: str, instances: int) -> None:
-    """The steps that `database rejoin` prints."""
+def clone_anew(fleet: PostgresFleet, writer: str) -> None:
+    """Types the commands that `database rejoin` prints, and nothing else."""
     said = fleet.failover("database", "rejoin", ORDERS, "--discard", "--yes", expect=None)
-    (command,) = re.findall(r"`kubectl (.* delete .*?)`", " ".join(said.split()))
-    fleet.kubectl(cluster, *shlex.split(command)).check_returncode()
-    fleet.wait(lambda: not fleet.kubectl(cluster, "get", "pvc", "--output=name").stdout, "end of the volumes")
-    fleet.regions[cluster].create(member_manifest(cluster, writer=writer, instances=instances))
+    commands = re.findall(r"(?m)^ +\$ (.*)$", said)
+    assert commands, said
+    for command in commands:
+        fleet.shell(command)
     fleet.until_current(writer)
 
 
@@ -295,7 +294,7 @@ def test_after_a_death_the_printed_time_holds_and_the_returning_writer_is_fenced
     assert "Cluster" not in fleet.failover("sync", "storage", "--yes", expect=None)
     assert fleet.field(NORTH, FENCE) == '["*"]'
 
-    clone_anew(fleet, NORTH, SOUTH, instances=1)
+    clone_anew(fleet, SOUTH)
     assert fleet.client.since(held, NORTH) == []
     move(fleet, lambda: fail_back(fleet, "north"), SOUTH, NORTH)
 

@@ -116,7 +116,7 @@ def look_of(
             _section(_section(config or {}, "postgresql"), "parameters").get("archive_timeout")
         ),
         without_primary=leader is None,
-        timeline=leader and leader.timeline,
+        timeline=leader.timeline if leader else None,
         synchronous=is_strict(config or {}),
         commit_obstacle=_commit_obstacle(config or {}, leader),
     )

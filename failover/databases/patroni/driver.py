@@ -60,12 +60,16 @@ class Reading:
 
 
 class PatroniDriver:
-    """`_wrote_last`: the instance of each member that was last seen to write."""
+    """`_wrote_last`: the instance of each member that was last seen to write.
+
+    `_streamed`: members that were seen to stream. For them an archive is only a fallback.
+    """
 
     def __init__(self, database: Database, clusters: Mapping[ClusterName, KubeCluster], clock: Clock) -> None:
         self._database, self._clusters = database, clusters
         self._client = Client(database, clock)
         self._wrote_last: dict[ClusterName, str] = {}
+        self._streamed: set[ClusterName] = set()
 
     async def look(self, cluster: ClusterName) -> Look:
         read = await self._read(self._database.member(cluster))
@@ -77,6 +81,8 @@ class PatroniDriver:
             look = answers.look_of(
                 self._database, cluster, read.statuses, read.config, must_replay=must_replay
             )
+            self._streamed |= {cluster} if look.streaming else set()
+            look = replace(look, from_archive=look.from_archive and cluster not in self._streamed)
             replay = [name for name, one in read.statuses.items() if one.replays]
             if look.role is MemberRole.UNKNOWN and len(replay) == len(names + lacking):
                 detail = "every instance is read-only, and none leads: see to Patroni's own store"

@@ -60,14 +60,16 @@ def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) 
     )
     server = f"{own}-{deposed.at:%Y%m%d%H%M%S}"
     file, entry = shlex.quote(f"{server}.json"), _entry_filter(own, server)
+    yield (
+        "The commands need kubectl and jq. Put the names of your contexts after --context, if they differ from those of the clusters",
+    )
     if look.from_archive:
         yield (
             f"Take a base backup of the writer at {writer}, from which the copy will recover",
             *_backup(found, writer, server),
         )
     yield (
-        f"Write its new manifest, as a copy of {source}. If it has an archive, it gets the new serverName {server}, and the old archive stays. "
-        "Your kubeconfig's contexts may have other names",
+        f"Write its new manifest, as a copy of {source}. If it has an archive, it gets the new serverName {server}, and the old archive stays",
         f"{_kubectl(found, cluster, 'get', CLUSTERS, name, '--output=json')} | jq {shlex.quote(_copy_filter(source, server, entry, look.from_archive))} >{file}",
     )
     yield (
