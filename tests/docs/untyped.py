@@ -43,7 +43,6 @@ RUN_ELSEWHERE = {
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
         "failover install --restore backup",
-        "failover rotate-tokens",
     ),
     "It copies an image between two registries on the internet.": (
         "skopeo copy --all docker://gcr.io/etcd-development/etcd:v3.6.8 docker://registry.example/etcd:v3.6.8",

@@ -24,6 +24,22 @@ Contexts = Annotated[
         show_default=False,
     ),
 ]
+Restore = Annotated[
+    str, _option("--restore", "BACKUP", "Replace the store by a backup: a directory, or CLUSTER:latest.")
+]
+NoBackup = Annotated[bool, typer.Option("--no-backup", help="Upgrade or restore without a backup.")]
+OlderFiles = Annotated[
+    list[str] | None,
+    _option("--older-file", "NAME", "Deliver this key or kubeconfig, although it was replaced before."),
+]
+Overrides = Annotated[
+    list[str] | None,
+    _option(
+        "--override",
+        "RULE",
+        "Restart controllers in spite of an unanswered loss (outage), or of a run under way (open-run).",
+    ),
+]
 
 
 @app.command(rich_help_panel=SETUP)
@@ -59,24 +75,10 @@ def install(
     replace: Annotated[
         str, _option("--replace", "CLUSTER", "Its controller and member of etcd are lost for good.")
     ] = "",
-    restore: Annotated[
-        str, _option("--restore", "BACKUP", "Replace the store by a backup: a directory, or CLUSTER:latest.")
-    ] = "",
-    no_backup: Annotated[
-        bool, typer.Option("--no-backup", help="Upgrade or restore without a backup.")
-    ] = False,
-    older_file: Annotated[
-        list[str] | None,
-        _option("--older-file", "NAME", "Deliver this key or kubeconfig, although it was replaced before."),
-    ] = None,
-    override: Annotated[
-        list[str] | None,
-        _option(
-            "--override",
-            "RULE",
-            "Restart controllers in spite of an unanswered loss (outage), or of a run under way (open-run).",
-        ),
-    ] = None,
+    restore: Restore = "",
+    no_backup: NoBackup = False,
+    older_file: OlderFiles = None,
+    override: Overrides = None,
     print_to: Annotated[
         Path | None, _option("--print", "DIR", "Write values and manifests there, and change nothing.")
     ] = None,
