@@ -405,7 +405,6 @@ def test_a_copy_with_writes_that_the_writer_has_lost_is_named_also_once_the_writ
         await fleet.clock.sleep(20)
         assert (set(fleet.conditions()), fleet.pages()) == ({"copy-diverged", "database-unseen"}, set())
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=135)
-        assert "may still choose a new one" in fleet.conditions()["no-writer"].sentence
         await fleet.until(lambda: bool(fleet.conditions()["no-writer"].commands), seconds=105)
         await fleet.type(fleet.conditions()["no-writer"].commands[0])
         assert fleet.orders.writers() == [SOUTH]

@@ -79,6 +79,21 @@ UntilPushed = Annotated[
     ),
 ]
 
+MemberCert = Annotated[
+    Path | None,
+    typer.Option(
+        "--member-cert",
+        help="PEM certificate of the member of etcd beside it. The status warns before it ends.",
+    ),
+]
+CaCert = Annotated[
+    Path | None,
+    typer.Option(
+        "--ca-cert",
+        help="PEM certificate of the CA of --tls-cert, without etcd. The status warns before it ends.",
+    ),
+]
+
 
 @app.command(rich_help_panel=SETUP)
 def run(
@@ -114,20 +129,8 @@ def run(
             help="Its live page, which notifications link unless the Fleet has a dashboardUrl.",
         ),
     ] = "",
-    member_cert: Annotated[
-        Path | None,
-        typer.Option(
-            "--member-cert",
-            help="PEM certificate of the member of etcd beside it. The status warns before it ends.",
-        ),
-    ] = None,
-    ca_cert: Annotated[
-        Path | None,
-        typer.Option(
-            "--ca-cert",
-            help="PEM certificate of the CA of --tls-cert, without etcd. The status warns before it ends.",
-        ),
-    ] = None,
+    member_cert: MemberCert = None,
+    ca_cert: CaCert = None,
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
