@@ -1,11 +1,13 @@
 """A copy that an archive feeds is ordinary, silence is no evidence, and `done` means that commits return."""
 
+from dataclasses import replace
+
 import pytest
 
 from failover.controller.database_checks import check_database
 from failover.health.replication import after_answer
 from failover.lab.twins.database import TwinDriver
-from failover.model.databases import Promote
+from failover.model.databases import Driver, Promote
 from failover.model.errors import FailoverError
 from failover.model.journal import RunState
 from failover.model.replication import Look, MemberRole, Replication
@@ -157,3 +159,21 @@ def test_a_switch_to_a_strict_member_with_two_instances_is_done() -> None:
         assert (await fleet.type(SWITCH)).state is RunState.DONE
 
     play(story, database_policy())
+
+
+@pytest.mark.parametrize("same", [True, False])
+def test_patroni_is_not_asked_to_rewind_between_equal_timelines(same: bool) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        look = fleet.orders.look
+        fleet.orders.look = lambda at: replace(look(at), timeline=5 if same or at == SOUTH else 4)
+        await fleet.type(f"{PROMOTE} --override writer-answers")
+        rejoin = "failover database rejoin orders --member north-1 --discard"
+        if same:
+            with pytest.raises(
+                FailoverError, match="Both are on timeline 5, so Patroni would rewind nothing"
+            ):
+                await fleet.type(rejoin)
+        else:
+            assert (await fleet.type(rejoin)).state is RunState.DONE
+
+    play(story, database_policy(driver=Driver.PATRONI))

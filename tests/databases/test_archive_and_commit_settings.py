@@ -1,17 +1,22 @@
 """The drivers read archives and synchronous replication from the settings, in the shapes that the vendors document."""
 
 import json
+import socket
 from typing import Any
 
+import aiohttp
 import pytest
 
+from failover.controller.clock import SystemClock
 from failover.databases.aurora_global.lag import metrics_of
 from failover.databases.cloudnative_pg.settings import DECODER, Settings
 from failover.databases.patroni import answers
 from failover.databases.patroni.driver import Reading, _repeated_names
+from failover.databases.patroni.instances import Client
 from failover.databases.postgres_settings import archive_timeout_s
+from failover.model.errors import LocalFault, Unavailable
 from failover.model.replication import Look
-from tests.databases.patroni_stand_in import status
+from tests.databases.patroni_stand_in import StandIn, serving, status
 from tests.databases.test_patroni import database
 from tests.support.database_fleet import NORTH, SOUTH
 
@@ -116,3 +121,27 @@ def test_instance_names_that_repeat(name: str, config: dict[str, Any], warnings:
 )
 def test_the_metric_of_auroras_lag(version: str, first: str) -> None:
     assert metrics_of(version)[0] == f"AuroraGlobalDB{first}Lag"
+
+
+async def test_a_name_that_has_resolved_before_is_unavailable_and_no_fault_of_ours(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    known, lookup = {"pg.example.test"}, socket.getaddrinfo
+
+    def resolve(host: str, *more: Any, **named: Any) -> Any:
+        if host not in (*known, "127.0.0.1"):
+            raise socket.gaierror(socket.EAI_NONAME, "no such name")
+        return lookup("127.0.0.1", *more, **named)
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    monkeypatch.setattr("aiohttp.connector.DefaultResolver", aiohttp.ThreadedResolver)
+    async with serving(StandIn()) as stand_in:
+        client, url = Client(database({}), SystemClock()), f"{stand_in.url}/db-0"
+        assert (await client.request(url.replace("127.0.0.1", "pg.example.test"), "/patroni")).status == 200
+        await client.close()
+        client._session = None  # with it goes the cache of names
+        known.clear()
+        for host, error in (("pg.example.test", Unavailable), ("typo.example.test", LocalFault)):
+            with pytest.raises(error, match="resolve"):
+                await client.request(url.replace("127.0.0.1", host), "/patroni")
+        await client.close()
