@@ -42,8 +42,8 @@ def words(text: str) -> str:
 
 
 def test_a_dead_controllers_word_is_marked_and_a_plan_takes_no_lease(shop: Shop) -> None:
-    switch(shop.lab, "region", "north", on=True)
     assert shop.failover("pause", "--reason", "drill").returncode == 0
+    switch(shop.lab, "region", "north", on=True)
     shop.verdict("north-1", "DOWN")
     shop.lab.kill("controller")
     told = shop.failover("status", "-o", "wide")

@@ -61,7 +61,7 @@ def test_a_silent_api_server_pages_nobody_and_no_promotion_is_accepted() -> None
 
 @pytest.mark.parametrize("archive", [False, True])
 @pytest.mark.parametrize("instances", [1, 3])
-def test_an_api_that_shows_no_primary_pages_only_after_the_election_time(
+def test_an_api_that_shows_no_primary_pages_at_once_or_after_the_election_time(
     archive: bool, instances: int
 ) -> None:
     async def story(fleet: DatabaseFleet) -> None:
@@ -69,8 +69,10 @@ def test_an_api_that_shows_no_primary_pages_only_after_the_election_time(
         if archive:
             await fed_by_an_archive(fleet)
         fleet.faults(NORTH).crashed = True
-        await stays(fleet, {"database-unseen"}, 110)
-        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=20, step=2)
+        await stays(fleet, {"database-unseen"}, 110 if instances > 1 else 20)
+        await fleet.until(
+            lambda: "no-writer" in fleet.pages(), seconds=20 if archive or instances > 1 else 50, step=2
+        )
         assert (await fleet.type(fleet.conditions()["no-writer"].commands[0])).state is RunState.DONE
         assert fleet.orders.writers() == [SOUTH]
 

@@ -252,7 +252,7 @@ def test_a_writer_that_is_unwell_pages_only_if_it_is_seen_to_be_gone(
 ) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         setattr(fleet.faults(NORTH), fault, True)
-        await fleet.clock.sleep(130)
+        await fleet.clock.sleep(90)
         assert (set(fleet.conditions()), bool(fleet.pages())) == ({code}, pages)
 
     play(story, database_policy(promote=Promote.WHEN_FENCED))

@@ -26,9 +26,11 @@ def is_seen_without_writer(found: Situation) -> bool:
         return False
     if not member.answers(now):
         return bool(streams)
-    # A restart, a rolling update and an election among its instances are over sooner.
+    # A rolling update and an election among its instances are over sooner. A lone instance that has crashed gets no such time.
+    may_return = member.look.instances > 1 or bool(member.look.unsteady)
     is_over = (
-        member.look.configured in (MemberRole.COPY, MemberRole.STOPPED)
+        not may_return
+        or member.look.configured in (MemberRole.COPY, MemberRole.STOPPED)
         or found.state.silent_s(now) >= ELECTION_S
     )
     return is_over and (member.look.without_primary or bool(streams) or not copies)
