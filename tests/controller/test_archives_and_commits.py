@@ -179,3 +179,16 @@ def test_patroni_is_not_asked_to_rewind_between_equal_timelines(same: bool) -> N
             assert (await fleet.type(rejoin)).state is RunState.DONE
 
     play(story, database_policy(driver=Driver.PATRONI))
+
+
+def test_a_lone_instance_that_its_operator_restarts_gets_the_election_time() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        look = fleet.orders.look
+        fleet.orders.look = lambda at: replace(
+            look(at), unsteady="its operator is restarting it" * (at == NORTH)
+        )
+        fleet.faults(NORTH).crashed = True
+        await stays(fleet, {"database-unseen"}, 110)
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=20, step=2)
+
+    play(story, database_policy())

@@ -3,10 +3,14 @@
 import asyncio
 from dataclasses import replace
 from datetime import timedelta
+from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from failover.authority import new_authority, pem_of
+from failover.cli.controller_process import _ending_certificates
 from failover.lab.twins.store import TwinStore
 from failover.lab.virtual import START, VirtualClock, run_virtual
 from failover.model.user import Role, User
@@ -64,3 +68,14 @@ def test_a_controller_is_not_ready_before_it_has_read_the_journal() -> None:
         await fleet.stop()
 
     run_virtual(story())
+
+
+@pytest.mark.parametrize(("days_left", "pages"), [(61, []), (59, [False]), (13, [True])])
+def test_the_ca_of_a_single_controller_warns_and_then_pages(
+    days_left: int, pages: list[bool], tmp_path: Path
+) -> None:
+    certificate = new_authority("test", timedelta(days=7300)).certificate
+    (file := tmp_path / "ca.crt").write_bytes(pem_of([certificate]))
+    around: Any = SimpleNamespace(store=None, certificate=None, member_certificate=None, authority=file)
+    found = _ending_certificates(around, certificate.not_valid_after_utc - timedelta(days=days_left))
+    assert [one.pages for one in found] == pages

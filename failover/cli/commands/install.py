@@ -110,7 +110,7 @@ def install(
         replace=replace,
         restore=restore,
         backup=not no_backup,
-        own_files=tuple(older_file or ()),
+        older_files=tuple(older_file or ()),
         print_to=print_to,
         gitops=gitops,
         timeout_s=timeout,

@@ -42,7 +42,7 @@ from failover.cli.install.storage import (
     has_only_unbound_claims,
     unfinished_volumes,
 )
-from failover.cli.install.survey import Layout, context_of, obstacles, survey
+from failover.cli.install.survey import Layout, context_of, controller_clusters, obstacles, survey
 from failover.cli.install.values import choose_values
 from failover.cli.install.waiting import until
 from failover.cli.membership.field_edits import write_texts
@@ -81,9 +81,9 @@ def install(place: Place, wanted: Installing) -> int:
     record = read_record(place.state, policy.fleet.name)
     wanted = replace(wanted, contexts=wanted.contexts or tuple(record.controllers if record else ()))
     if wanted.restore and not wanted.contexts:
-        clusters = {str(one.name) for one in policy.fleet.clusters}
-        named = (str(one.name) for one in policy.fleet.vantages if one.controller and one.name in clusters)
-        wanted = replace(wanted, contexts=tuple(context_of(place, one) for one in named))
+        wanted = replace(
+            wanted, contexts=tuple(context_of(place, one) for one in controller_clusters(policy))
+        )
     if not wanted.contexts:
         raise Stop(
             exit_codes.USAGE, "name the contexts that get a controller: one, or three in three regions"
@@ -118,7 +118,7 @@ class Installer:
         self._revoked = (
             restore.revoked_tokens(self._restored.directory, self._policy) if self._restored else set()
         )
-        self._has_sent = False
+        self._has_sent, self._after_a_stop = False, AGAIN
         has_store = (
             self._restored is None
             and any(one.volumes() for one in layout.controllers)
@@ -133,7 +133,7 @@ class Installer:
         self._entries = None if has_store or self._restored else first_store.local_entries(place, self._fleet)
         self._credentials = Credentials(layout, folder_of(place.state, self._fleet), self._fleet, wanted)
         self._files = files.gather(self._policy, layout.controllers)
-        self._kept_files = files.keep_newer(self._files, layout.controllers, wanted.own_files)
+        self._kept_files = files.keep_newer(self._files, layout.controllers, wanted.older_files)
         self._outside = access.outside_tokens(self._policy, wanted.outside)
         self._texts = policy_edits.edited_texts(
             result, place.policies, layout, self._credentials, wanted, self._outside
@@ -166,10 +166,12 @@ class Installer:
             except (Stop, TargetError, OSError) as error:
                 raise Stop(
                     error.code if isinstance(error, Stop) else exit_codes.ERROR,
-                    "\n".join((str(error), *self._for_others(), AGAIN)),
+                    "\n".join((str(error), *self._for_others(), self._after_a_stop)),
                 ) from None
             except KeyboardInterrupt:
-                raise Stop(exit_codes.INTERRUPTED, "\n".join(("", *self._for_others(), AGAIN))) from None
+                raise Stop(
+                    exit_codes.INTERRUPTED, "\n".join(("", *self._for_others(), self._after_a_stop))
+                ) from None
         unusable = conclusion.show_findings(self._remote(), self._layout, self._wanted, unchecked)
         conclusion.show_next_steps(self._remote(), self._layout, self._wanted, self._client)
         for sentence in self._for_others():
@@ -256,17 +258,13 @@ class Installer:
         return bool(more or pushes or any(news.values()))
 
     def _backup_occasion(self) -> str:
-        """ "restore" or "upgrade" if the present store is to be backed up first."""
+        """Returns "restore" or "upgrade" if the present store is to be backed up first, and "" otherwise."""
         held = [one for one in self._layout.controllers if one.volumes()] if self._wanted.backup else []
-        if held and self._restored:
-            return (
-                "" if any(one.secret(restore.MARK) for one in held) else "restore"
-            )  # an interrupted one has taken it
-        return (
-            "upgrade"
-            if any(one.installed.get("image") not in (None, one.values["image"]) for one in held)
-            else ""
-        )
+        if self._restored:
+            has_backup = any(one.secret(restore.MARK) for one in held)  # from the interrupted attempt
+            return "restore" if held and not has_backup else ""
+        upgrades = any(one.installed.get("image") not in (None, one.values["image"]) for one in held)
+        return "upgrade" if upgrades else ""
 
     def _own_images(self) -> dict[str, str]:
         return {one.name: one.values["image"] for one in self._layout.sites if one.values.get("ownImage")}
@@ -407,6 +405,7 @@ class Installer:
         for site in layout.controllers:
             files.deliver(site, self._files)
         if self._restored:
+            self._after_a_stop = restore.UNFINISHED
             restore.mark(layout.controllers, self._restored)
             self._rollout.empty(*layout.controllers)
         elif untrusted:
@@ -426,7 +425,9 @@ class Installer:
             raise Stop(
                 exit_codes.ERROR, "the backup was NOT restored: a controller still has the earlier store"
             )
-        restore.unmark(layout.controllers if self._restored else ())
+        if self._restored:
+            restore.unmark(layout.controllers)
+            self._after_a_stop = restore.RESTORED
         self._note(has_store=True)
         self._push()
         for site in layout.controllers:

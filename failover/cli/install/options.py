@@ -8,7 +8,7 @@ from pathlib import Path
 class Installing:
     """`images`, `addresses`, `values`: `CLUSTER=…`, or without that for every cluster. `outside`: vantages on other machines.
 
-    `own_files`: names of files that are delivered even if the controllers have replaced that version of them.
+    `older_files`: names of files that are delivered even if the controllers have replaced that version of them.
     """
 
     contexts: tuple[str, ...]
@@ -24,7 +24,7 @@ class Installing:
     replace: str = ""
     restore: str = ""
     backup: bool = True
-    own_files: tuple[str, ...] = ()
+    older_files: tuple[str, ...] = ()
     overrides: tuple[str, ...] = ()
     print_to: Path | None = None
     gitops: bool = False

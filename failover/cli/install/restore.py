@@ -24,6 +24,9 @@ from failover.store.schema import FILE_NAME
 
 MARK = "restore"
 """The Secret failover-restore stands beside each controller from the first deletion until the backup is in place."""
+UNFINISHED = "The restore has not ended, and the earlier store may be deleted: do not count on a failover. The same command goes on from here."
+RESTORED = "The backup is in place. `failover install` without --restore finishes the checks."
+"""The last sentence of a command that stops before, or after, the controllers have the backup."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -148,6 +148,12 @@ def context_of(place: Place, cluster: str) -> str:
     return noted_in(kubeconfigs(place) / f"{cluster}.yaml").get("context", cluster)
 
 
+def controller_clusters(policy: Policy) -> list[str]:
+    """The clusters in which the policy says that a controller runs."""
+    clusters = {str(one.name) for one in policy.fleet.clusters}
+    return [str(one.name) for one in policy.fleet.vantages if one.controller and one.name in clusters]
+
+
 def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
     """The policy names controllers too. One whose cluster is seen to have neither release nor volume is gone."""
     named = {one.name: one for one in layout.sites}
@@ -157,10 +163,7 @@ def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installi
     layout.earlier |= {
         one.name: {} for one in layout.sites if one.name not in layout.earlier and one.volumes()
     }
-    clusters = {str(one.name) for one in policy.fleet.clusters}
-    for name in {str(one.name) for one in policy.fleet.vantages if one.controller} & clusters - set(
-        named
-    ) - set(layout.earlier):
+    for name in set(controller_clusters(policy)) - set(named) - set(layout.earlier):
         other = None
         try:
             other = Site.open(wanted.kubeconfig, context_of(place, name))

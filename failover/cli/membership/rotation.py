@@ -16,7 +16,7 @@ from failover.cli.install import files, incidents
 from failover.cli.install.access import ClientFile
 from failover.cli.install.lock import locked
 from failover.cli.install.site import Site, wait
-from failover.cli.install.survey import context_of, identify
+from failover.cli.install.survey import context_of, controller_clusters, identify
 from failover.cli.install.waiting import until
 from failover.cli.membership.files import write_private
 from failover.cli.run_plan import confirm
@@ -54,8 +54,9 @@ def rotate_tokens(
         sites = _Sites(stack, place, policy, kubeconfig)
         chosen = [sites.of_context(one) for one in dict.fromkeys(contexts)]
         clusters = [str(one.name) for one in policy.fleet.clusters]
-        running = [str(one.name) for one in policy.fleet.vantages if one.controller and one.name in clusters]
-        controllers = [one for one in map(sites.of_cluster, running) if one.secret("files")]
+        controllers = [
+            one for one in map(sites.of_cluster, controller_clusters(policy)) if one.secret("files")
+        ]
         for site in controllers:
             site.values = site.installed
         client = ClientFile(policy.fleet.name).context if controllers else place.remote

@@ -278,9 +278,9 @@ def _of_versions(fleet: FleetView, application: Application) -> Iterator[Differe
     if newer := with_newer_version(fleet, application):
         known = all(fleet.snapshot.other_versions[one, name].in_manifests for one in newer)
         sentence = f"{some(newer)} got a version of {name} after the store's backup, and it stays. " + (
-            "The manifests have it, so a deploy tells the store"
+            "The manifests have that version: deploy them, so that failover records it"
             if known
-            else "The manifests have another one, which a deploy would bring: put the latest ones into the policy first"
+            else "The manifests have another version: push the latest manifests before the next deploy"
         )
         yield difference(
             "newer-version", sentence, f"failover deploy {name}" if known else f"failover diff {name}"
