@@ -58,7 +58,7 @@ LONG = (
     "simulation/test_seeds.py::test_a_world_that_lasts_longer",
     "simulation/test_seeds.py::test_what_once_failed_holds",
 )
-NODES = ("e2e/", "install/")
+NODES = ("databases/test_on_nodes.py", "e2e/", "install/")
 LABS = (
     "cli/test_following.py",
     "cli/test_long_running.py",

@@ -47,7 +47,12 @@ def after_answer(
     before = seen.member(cluster)
     if before.asked_mono is not None and asked_mono < before.asked_mono:
         return seen
-    member = replace(before, look=look, asked_mono=asked_mono, error="", our_fault=False)
+    was_member = before.was_member or bool(before.look.system)
+    if look.detached and was_member:
+        look = replace(look, configured=MemberRole.WRITER, role=MemberRole.WRITER, obstacle="", detail="")
+    member = replace(
+        before, look=look, asked_mono=asked_mono, error="", our_fault=False, was_member=was_member
+    )
     # A member that is cloned anew replays before it has settings.
     no_role = look.configured is MemberRole.UNKNOWN and look.role is not MemberRole.WRITER
     member = replace(

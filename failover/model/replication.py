@@ -73,6 +73,10 @@ class Look:
     own_name: str = later("")
     """Its name in the other members' settings."""
     timeline: int | None = later(None)
+    may_rewind: bool = later(True)
+    """Its settings let it drop the writes that a new source lacks."""
+    detached: bool = later(False)
+    """It takes writes, outside the replication. AWS promotes a secondary that is removed from its global cluster."""
     archives_by_plugin: bool = later(False)
     from_archive: bool = later(False)
     """As a copy, it replays whole segments from a WAL archive, and has no connection to the writer."""
@@ -120,6 +124,8 @@ class MemberState:
     """Its last position as a writer."""
     was_fenced: bool = False
     """It was seen under a fence, and has shown neither settings nor a write since."""
+    was_member: bool = later(False)
+    """It was seen inside the replication. Only then do its own writes count once it is `detached`."""
     blocked_mono: float | None = later(None)
     """Since when its answers have had a `commit_obstacle`."""
 

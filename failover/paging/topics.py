@@ -21,7 +21,9 @@ from failover.status.times import seconds_of
 INCIDENT = "incident"
 DECISIONS = frozenset({"approval", "run-halted"})
 """A run waits for a person. These page at once, and are resolved as soon as the person has decided."""
-NEEDS = frozenset({"not-moved", "refused", "run-partial", "set-back", "dead-address", "no-writer"})
+NEEDS = frozenset(
+    {"not-moved", "refused", "run-partial", "set-back", "dead-address", "no-writer", "writer-stranded"}
+)
 """Automation leaves something to a person. In an incident these page too, once they have outlasted its next attempts."""
 CONSEQUENCES = frozenset(
     {
@@ -52,6 +54,7 @@ EXPLAIN_FAILING_CLIENTS = frozenset(
         "no-replicas",
         "still-answered",
         "no-writer",
+        "writer-stranded",
         "uneven",
     }
 )

@@ -16,6 +16,7 @@ from failover.planner.connections import with_connection_drain
 from failover.planner.cron_jobs import with_cron_jobs
 from failover.planner.databases.deciding import situations_of
 from failover.planner.databases.deposed import plan_rejoin
+from failover.planner.databases.leaving import plan_with_followers
 from failover.planner.databases.parts import with_databases
 from failover.planner.databases.together import in_order
 from failover.planner.deploy import plan_deploy
@@ -72,7 +73,9 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
         free, moves = free_room(fleet, ()), request.moves or policy.guards.rebalance_moves
         parts = plan_rebalance(fleet, concerned, free, target_refusals(fleet), moves)
     else:
-        parts = plan_with_failing_last(fleet, concerned, _plan_jointly)
+        parts = plan_with_followers(
+            fleet, concerned, lambda view, some: plan_with_failing_last(view, some, _plan_jointly)
+        )
     if request.run_kind is RunKind.PREPARATION:
         parts = [only_additions(fleet, part) for part in parts]
     parts = [_completed(fleet, part) for part in parts]

@@ -18,7 +18,7 @@ WORDS = {
 }
 """The first word; WARNING for every other rank."""
 MOVES_NAMED = 2
-OF_WRITERS = ("no-writer", "two-writers", "writer-runs-twice")
+OF_WRITERS = ("no-writer", "writer-stranded", "two-writers", "writer-runs-twice")
 """Outages of a database or a single writer, which the headline names beside the loss of a region."""
 
 

@@ -285,6 +285,7 @@ TABLE: Mapping[str, Kind] = {
     "promise": Kind(PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="survivability", present=False),
     # Databases. The planner writes the summary, and decides in each case whether it pages.
     "no-writer": Kind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
+    "writer-stranded": Kind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
     "two-writers": Kind(PAGE, Rank.OUTAGE, TASK, "old-writer-is-back", counts_as="database"),
     "writer-name": Kind(PAGE, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
     "unfenced": Kind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),

@@ -29,6 +29,8 @@ ITEMS = {
     "GlobalClusters": "GlobalClusterMember",
     "GlobalClusterMembers": "GlobalClusterMember",
     "DBClusters": "DBCluster",
+    "PendingMaintenanceActions": "ResourcePendingMaintenanceActions",
+    "PendingMaintenanceActionDetails": "PendingMaintenanceAction",
     "DBClusterMembers": "DBClusterMember",
 }
 
@@ -47,6 +49,7 @@ class TwinRegion:
     version: str = "16.6"
     instances: int = 1
     joined: bool = True
+    pending_patch: str = ""
     connected: bool = True
     lag_ms: float = 800.0
     metric: str = "AuroraGlobalDBRPOLag"
@@ -129,14 +132,26 @@ class AuroraTwin:
         if action == "DescribeDBClusters":
             if asked["DBClusterIdentifier"] != f"orders-{region.name}":
                 raise Fault("DBClusterNotFoundFault", status=404)
+            writes = region.name == self.writer or not region.joined
             own = {
                 "DBClusterIdentifier": asked["DBClusterIdentifier"],
                 "DBClusterArn": region.arn,
                 "Status": region.status,
                 "EngineVersion": region.version,
-                "DBClusterMembers": [{"DBInstanceIdentifier": f"i{one}"} for one in range(region.instances)],
+                "Engine": "aurora-postgresql",
+                "DBClusterMembers": [
+                    {"DBInstanceIdentifier": f"i{one}", "IsClusterWriter": writes and not one}
+                    for one in range(region.instances)
+                ],
             }
             return {"DBClusters": [own]}
+        if action == "DescribePendingMaintenanceActions":
+            details = [{"Action": "system-update", "Description": region.pending_patch}]
+            own = {
+                "ResourceIdentifier": asked["ResourceIdentifier"],
+                "PendingMaintenanceActionDetails": details,
+            }
+            return {"PendingMaintenanceActions": [own] * bool(region.pending_patch)}
         if asked["GlobalClusterIdentifier"] != "orders":
             raise Fault("GlobalClusterNotFoundFault", status=404)
         if action == "DescribeGlobalClusters":

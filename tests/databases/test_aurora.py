@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 
 from failover.databases.aurora_global.driver import AuroraDriver
+from failover.health.replication import after_answer
 from failover.model.database_steps import Way
 from failover.model.databases import Database
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
-from failover.model.replication import MemberRole
+from failover.model.replication import MemberRole, Replication
 from tests.databases.aurora_twin import EU, SECRET, US, AuroraTwin, Fault, database_at, serving
 from tests.databases.driving import EXPIRED, PERMIT, SkippingClock, change_of
 from tests.support.database_fleet import NORTH, SOUTH
@@ -202,3 +203,27 @@ async def test_corrected_credentials_are_read_without_a_restart(world: World, tm
     database_at("", tmp_path)
     world.clock.skipped_s += 5
     assert (await world.driver.look(NORTH)).role is WRITER
+
+
+async def test_a_patch_that_only_one_member_lacks_is_a_warning(world: World) -> None:
+    world.twin.regions[US].pending_patch = "Upgrade to Aurora PostgreSQL 16.6.3"
+    (problem,) = await world.driver.check()
+    assert (problem.target, problem.warning, "16.6.3" in problem.sentence) == (SOUTH, True, True)
+    world.twin.regions[EU].pending_patch = world.twin.regions[US].pending_patch
+    assert await world.driver.check() == ()
+    world.twin.regions[EU].refuses["DescribePendingMaintenanceActions"] = Fault("AccessDenied", status=403)
+    (problem,) = await world.driver.check()
+    assert (problem.warning, "rds:DescribePendingMaintenanceActions" in problem.sentence) == (True, True)
+
+
+@pytest.mark.parametrize("was_member", [True, False])
+async def test_a_cluster_outside_the_global_one_is_a_writer_only_if_it_was_a_member(
+    world: World, was_member: bool
+) -> None:
+    seen = Replication()
+    for mono, joined in enumerate((was_member, False, False)):
+        world.twin.regions[US].joined = joined
+        world.clock.skipped_s += 6
+        look = await world.driver.look(SOUTH)
+        seen = after_answer(seen, SOUTH, look, asked_mono=mono, when_asked=seen, deposed=())
+    assert seen.member(SOUTH).look.role is (WRITER if was_member else UNKNOWN)

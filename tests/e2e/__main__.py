@@ -7,6 +7,7 @@ import sys
 import time
 from pathlib import Path
 
+from tests.e2e.databases import images as database_images
 from tests.e2e.fleet import SHOP, Fleet
 from tests.e2e.rig import images, programs
 from tests.e2e.rig.laptop import CommandFailed
@@ -76,6 +77,7 @@ def obey(rig: Rig, arguments: argparse.Namespace) -> None:
         programs.fetch_missing()
         images.built_images()
         images.earlier_checkout()
+        database_images.built_images()
     elif arguments.command == "up":
         bring_up(rig, arguments)
     elif arguments.command == "down":

@@ -1,5 +1,6 @@
 """The commands about databases: `database status`, `switch`, `promote` and `rejoin`."""
 
+import sys
 from typing import Annotated
 
 import typer
@@ -69,7 +70,48 @@ def database_rejoin(
     discard: Annotated[
         bool, typer.Option("--discard", help="Erase the writes that the present writer does not have.")
     ] = False,
+    print_commands: Annotated[
+        bool,
+        typer.Option("--print-commands", help="Change nothing, and print the commands that clone it anew."),
+    ] = False,
+    watch: Annotated[
+        bool,
+        typer.Option(
+            "--watch", help="Wait until the member follows the writer. Without --discard, change nothing."
+        ),
+    ] = False,
     reason: Reason = "",
+    override: Overrides = None,
 ) -> int:
-    """Make an old writer a copy again. Where the driver cannot do that, print the steps."""
-    return move(api.Planning(kind="rejoin", domain=name, cluster=member, accept_loss=discard, reason=reason))
+    """Make an old writer a copy again. Where the driver cannot do that, print the commands, and in a terminal watch the result."""
+    from failover.cli.run_plan import plan_only
+    from failover.cli.views.rebuilding import is_cloned_by_hand, show_commands, watch_member
+
+    name = name.removeprefix("database/")
+    request = api.Planning(
+        kind="rejoin",
+        domain=name,
+        cluster=member,
+        accept_loss=discard or print_commands,
+        reason=reason,
+        overrides=override or (),
+    )
+    if print_commands:
+        show_commands(plan_only(move.place, request), move.output)
+        return watch_member(move.place, name, member) if watch else exit_codes.DONE
+    if watch and not discard:
+        return watch_member(move.place, name, member)
+    code = move(request)
+    attended = move.wait and move.output is render.Format.TABLE and sys.stdin.isatty() and sys.stdout.isatty()
+    if (
+        code == exit_codes.REFUSED
+        and discard
+        and (watch or attended)
+        and not move.dry_run
+        and is_cloned_by_hand(move.place, name, member)
+    ):
+        render.print_message(
+            "\nType those commands in another terminal. This one watches the result; Ctrl-C ends only that."
+        )
+        return watch_member(move.place, name, member)
+    return code

@@ -1,7 +1,8 @@
 """Makes the commands that plan and start a run, and gives them the options that they share."""
 
 from collections.abc import Callable
-from functools import partial, update_wrapper
+from dataclasses import dataclass
+from functools import update_wrapper
 from inspect import Signature, signature
 from typing import Any
 
@@ -19,12 +20,31 @@ from failover.cli.app import (
     Wait,
     Yes,
 )
-from failover.cli.directories import place_of
+from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
 
-Move = Callable[..., int]
-"""`run_plan.move` with the place and the shared options filled in."""
+
+@dataclass(frozen=True, kw_only=True)
+class Move:
+    """`run_plan.move` with the place and the shared options filled in."""
+
+    place: Place
+    yes: bool
+    dry_run: bool
+    wait: bool
+    output: render.Format
+
+    def __call__(self, request: api.Planning, **more: Any) -> int:
+        from failover.cli.run_plan import move
+
+        shared: dict[str, Any] = {
+            "yes": self.yes,
+            "dry_run": self.dry_run,
+            "wait": self.wait,
+            "output": self.output,
+        }
+        return move(self.place, request, **shared | more)
 
 
 def run_command(command: Callable[..., int]) -> Callable[..., None]:
@@ -40,10 +60,8 @@ def run_command(command: Callable[..., int]) -> Callable[..., None]:
         output: Output = render.Format.TABLE,
         **own: Any,
     ) -> None:
-        from failover.cli.run_plan import move
-
         place = place_of(state, policies, take_over)
-        raise Stop(command(partial(move, place, yes=yes, dry_run=dry_run, wait=wait, output=output), **own))
+        raise Stop(command(Move(place=place, yes=yes, dry_run=dry_run, wait=wait, output=output), **own))
 
     _, *options = signature(command).parameters.values()
     *shared, _ = signature(start).parameters.values()

@@ -26,13 +26,17 @@ def member_rows(status: Status, databases: Iterable[Database]) -> list[list[str]
     ]
 
 
+def database_named(status: Status, name: str) -> Database:
+    """Raises Stop if there is none."""
+    known = {one["name"]: one for one in status.get("databases", [])}
+    if name not in known:
+        raise Stop(exit_codes.USAGE, f"there is no database {name!r}; there are {', '.join(known) or 'none'}")
+    return known[name]
+
+
 def show_databases(status: Status, name: str, output: render.Format) -> None:
     """`name`: "" for all. Raises Stop if there is no such database."""
-    known = status.get("databases", [])
-    found = [one for one in known if name in ("", one["name"])]
-    if name and not found:
-        names = ", ".join(one["name"] for one in known) or "none"
-        raise Stop(exit_codes.USAGE, f"there is no database {name!r}; there are {names}")
+    found = [database_named(status, name)] if name else status.get("databases", [])
     if render.data({"at": status["at"], "current": is_current(status), "databases": found}, output):
         return
     if not is_current(status):

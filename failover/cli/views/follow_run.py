@@ -69,9 +69,7 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
     """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command."""
     dead_s, every_s = (DEAD_S, POLL_EVERY_S) if place.remote is None else (REMOTE_DEAD_S, REMOTE_EVERY_S)
     with place.reader(patient=True) as reader:
-        follower = Follower(
-            reader, run, after=after, waits_for=lambda: _row(reader, run).get("waits_for", "")
-        )
+        follower = Follower(reader, run, after=after, waits_for=lambda: _waits_for(reader, run))
         alive_at = time.monotonic()
         try:
             while True:
@@ -104,9 +102,19 @@ def is_leading(leader: dict[str, Any] | None) -> bool:
     return leader is not None and not leader["gone"] and leader["expires_wall"] > clock.now()
 
 
-def _row(reader: "StoreReader", run: str) -> dict[str, Any]:
+def _waits_for(reader: "StoreReader", run: str) -> str:
+    """With the cause, if a member of one of the run's databases hangs."""
     document = reader.document("status") or {}
-    return next((item for item in document.get("runs", []) if item["id"] == run), {})
+    row: dict[str, Any] = next((item for item in document.get("runs", []) if item["id"] == run), {})
+    databases = (
+        one
+        for one in document.get("databases", ())
+        if f"database/{one['name']}" in row.get("applications", ())
+    )
+    causes = (
+        one["sentence"] for each in databases for one in each["findings"] if one["code"] == "member-not-ready"
+    )
+    return ". ".join(filter(None, (row.get("waits_for", ""), *causes)))
 
 
 def how_to_go_on(run: str, why: str) -> str:

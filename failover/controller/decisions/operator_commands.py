@@ -465,6 +465,8 @@ class Commands:
         note = (
             "DNS has changed already, and the abort does not undo that: the run stops at its next safe point"
             if run.dns_written
+            else "the run stops waiting. The old writer keeps its new source, and may still become a copy"
+            if run.role_written and run.plan.run_kind is RunKind.REJOIN
             else "a database's member was told to change its role: the move is completed, or ends at its deadline"
             if run.role_written
             else "it stops before it changes DNS"

@@ -5,6 +5,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from failover.execution.runs.step_gate import wait_began
+from failover.model.database_steps import DatabaseStep, RestartStep, WaitDatabaseStep, WaitServedStep
 from failover.model.journal import Run, StepProgress, StepState
 from failover.model.steps import (
     ChangeRecordsStep,
@@ -38,6 +39,10 @@ def describe_step(
         yield f"{step.application}: {step.reason}"
     elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
+    elif isinstance(step, WaitDatabaseStep | WaitServedStep):
+        yield f"{step.application}: waits since {wait_began(run, step):%H:%M:%S} UTC: {step.reason}"
+    elif isinstance(step, DatabaseStep | RestartStep) and progress.not_before is None:
+        yield f"{step.application}: {step.reason}"
     elif isinstance(step, DryRunStep):
         yield f"{step.application}: tries its objects in {step.cluster}: {step.reason}"
     elif isinstance(step, WaitReadyStep):

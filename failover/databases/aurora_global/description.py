@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.model.replication import Look, MemberRole
+from failover.model.text import one_line
 
 STEADY = ("available", "backing-up", "storage-optimization")
 OUT_OF_SERVICE = ("creating", "deleting", "fail", "inaccessible", "promoting", "starting", "stop")
@@ -58,7 +59,9 @@ def look_of(found: Description, writers_version: str) -> Look:
     name, whole = found.own.get("DBClusterIdentifier"), found.whole.get("GlobalClusterIdentifier")
     if found.entry is None:
         sentence = f"{name} is no member of the global cluster {whole}: correct the policy, or add it there"
-        return Look(obstacle=sentence, detail=sentence)
+        writes = any(one.get("IsClusterWriter") for one in found.own.get("DBClusterMembers", ()))
+        detached = writes and found.own.get("Status") in STEADY
+        return Look(obstacle=sentence, detail=sentence, history=found.arn, detached=detached)
     status, instances = str(found.own.get("Status", "")), len(found.own.get("DBClusterMembers", ()))
     writes, will_write = found.arn == found.writer_arn, found.arn == found.next_writer_arn
     # A failover only tries to stop the old writer, so that one counts as a writer to the end.
@@ -88,6 +91,16 @@ def look_of(found: Description, writers_version: str) -> Look:
         obstacle=obstacle,
         detail=detail,
         version=found.next_writer_arn,
+    )
+
+
+def pending_patches(answer: dict[str, Any]) -> frozenset[str]:
+    """The engine's patches in an answer to DescribePendingMaintenanceActions, each by its description."""
+    return frozenset(
+        one_line(str(one.get("Description") or one["Action"]), 120)
+        for resource in answer.get("PendingMaintenanceActions", ())
+        for one in resource.get("PendingMaintenanceActionDetails", ())
+        if one.get("Action") in ("system-update", "db-upgrade")
     )
 
 

@@ -7,7 +7,7 @@ from datetime import datetime
 from functools import partial
 from typing import Generic, TypeVar
 
-from failover.databases.aurora_global.description import Description, look_of
+from failover.databases.aurora_global.description import Description, look_of, pending_patches
 from failover.databases.aurora_global.lag import Estimate, Point, estimated, read_points
 from failover.databases.aurora_global.region import Region
 from failover.model.changes import DatabaseChange
@@ -183,7 +183,40 @@ class AuroraDriver:
     async def check(self) -> tuple[RightProblem, ...]:
         """RDS has no dry run, so the rights to switch over and to fail over stay unproven."""
         found = await asyncio.gather(*map(self._problem, self._database.members))
-        return tuple(one for one in found if one is not None)
+        problems = tuple(one for one in found if one is not None)
+        return (
+            problems if any(not one.warning for one in problems) else (*problems, *await self._patch_levels())
+        )
+
+    async def _patch_levels(self) -> list[RightProblem]:
+        """Equal versions of Aurora PostgreSQL can differ in their patch level. RDS shows that only as a pending action."""
+        pending: dict[ClusterName, frozenset[str]] = {}
+        for member in self._database.members:
+            try:
+                found = await self._describe(member)
+                if found.own.get("Engine") != "aurora-postgresql":
+                    return []
+                answer = await self._regions[member.region].call(
+                    "rds", "DescribePendingMaintenanceActions", ResourceIdentifier=found.arn
+                )
+            except TargetError as error:
+                return [
+                    RightProblem(
+                        target=member.cluster, sentence=f"its patch level is unknown: {error}", warning=True
+                    )
+                ]
+            pending[member.cluster] = pending_patches(answer)
+        common = frozenset.intersection(*pending.values())
+        then = "AWS may refuse a switchover or a failover between patch levels: apply it"
+        return [
+            RightProblem(
+                target=name,
+                sentence=f"it lacks a patch that is not pending at every member ({min(own - common)}). {then}",
+                warning=True,
+            )
+            for name, own in pending.items()
+            if own - common
+        ]
 
     async def _problem(self, member: DatabaseMember) -> RightProblem | None:
         try:

@@ -79,7 +79,13 @@ class RoleSwitch(Shape):
     in_progress: bool = False
 
 
+class Condition(Shape):
+    type: str = ""
+    status: str = ""
+
+
 class Status(Shape):
+    conditions: tuple[Condition, ...] = ()
     phase: str = ""
     current_primary: str = ""
     target_primary: str = ""
@@ -181,7 +187,8 @@ class Settings(Shape):
     def change_under_way(self) -> str:
         status = self.status
         if self.is_being_demoted:
-            return "its operator is making a copy of it"
+            fails = Condition(type="ContinuousArchiving", status="False") in status.conditions
+            return "its operator is making a copy of it" + ", and its WAL archiving fails" * fails
         if status.current_primary != status.target_primary:
             return "its instances are changing their primary"
         if self.replica.get("promotionToken", "") not in ("", status.last_promotion_token):

@@ -20,6 +20,7 @@ MAKE_A_COPY = ("host", "port", "restore_command")
 """Patroni is a standby cluster while `standby_cluster` has one of these. It ignores keys that it does not know."""
 KEPT_RESTORE = "failover_restore_command"
 """Holds the `restore_command` while the member writes."""
+REWIND_KEYS = ("use_pg_rewind", "remove_data_directory_on_diverged_timelines")
 PAUSED = "Patroni is paused, and would change no role: run `patronictl resume`"
 
 
@@ -117,6 +118,7 @@ def look_of(
         ),
         without_primary=leader is None,
         timeline=leader.timeline if leader else None,
+        may_rewind=any(is_on(_section(config or {}, "postgresql").get(key)) for key in REWIND_KEYS),
         synchronous=is_strict(config or {}),
         commit_obstacle=_commit_obstacle(config or {}, leader),
     )

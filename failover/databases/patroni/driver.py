@@ -94,8 +94,13 @@ class PatroniDriver:
         elif pods is None or (isinstance(read.error, LocalFault) and pods.pods and not fenced):
             raise read.error
         else:
-            look = Look(detail=f"no instance answers: {read.error}", without_primary=not pods.pods)
-        look = replace(look, instances=max(1, len(names), pods.replicas if pods else 0))
+            rolling = "its StatefulSet is replacing its pods" * pods.is_rolling
+            look = Look(
+                detail=f"no instance answers: {read.error}", without_primary=not pods.pods, unsteady=rolling
+            )
+        look = replace(
+            look, instances=max(1, len(names), (pods.replicas or pods.replicas_before_fence) if pods else 0)
+        )
         if pods is None or not fenced:
             return look
         return replace(

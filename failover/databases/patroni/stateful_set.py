@@ -43,6 +43,12 @@ class StatefulSet:
         return self.replicas == 0 and self.settled and not self.pods
 
     @property
+    def is_rolling(self) -> bool:
+        """Whether a rolling update is under way."""
+        status = self.item.get("status") or {}
+        return bool(status.get("currentRevision") != status.get("updateRevision"))
+
+    @property
     def replicas_before_fence(self) -> int:
         """0 if there was none."""
         text = str((self.item["metadata"].get("annotations") or {}).get(FENCED_REPLICAS, ""))

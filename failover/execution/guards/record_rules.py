@@ -270,19 +270,20 @@ def _may_leave(
 ) -> bool:
     """Whether the run may remove this cluster's address.
 
+    Every run: a cluster outside the region of the writer that the application is beside.
     Evacuation, steering, drain: its sources. Rebalance, failback, deploy, sync: clusters left without replicas. The last three also:
     the cluster that is being replaced in a name that publishes one. Deploy and sync also: those that do not serve, or are not listed.
     Sync also: those that have no capacity for a third or more of their baseline replicas.
     """
     kind = run.plan.run_kind
+    state = situation.databases.get(application.beside) if application.beside is not None else None
+    if state is not None and state.writer is not None and situation.region_of(state.writer) != entry.region:
+        return True
     if kind is not RunKind.REBALANCE and kind not in CONVERGING:
         return entry.name in run.plan.sources
     used = (situation.databases.get(one.database) for one in application.databases)
     unfenced = (name for one in used if one is not None for name in one.unfenced(situation.now))
     if entry.region in map(situation.region_of, unfenced):
-        return True
-    state = situation.databases.get(application.beside) if application.beside is not None else None
-    if state is not None and state.writer is not None and situation.region_of(state.writer) != entry.region:
         return True
     name = _dns_name(item, application)
     if kind is RunKind.REBALANCE or name is None:

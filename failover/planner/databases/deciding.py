@@ -13,7 +13,7 @@ from failover.model.replication import MemberRole
 from failover.model.snapshot import Snapshot
 from failover.planner.databases.promoting import after_loss, by_person
 from failover.planner.databases.situation import NO_WRITER, Decision, Situation, stays
-from failover.planner.databases.switching import planned_move
+from failover.planner.databases.switching import is_aurora_in_a_lost_region, planned_move
 
 AWAY = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING, RunKind.PREPARATION)
 
@@ -160,6 +160,15 @@ def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterNam
         sentence = f"make {target} the writer of {found.name} with your own tools, then name it: `{command}`"
         refusal = found.refuse("manual", sentence)
         return Decision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
+    if loss and is_aurora_in_a_lost_region(found):
+        sentence = f"AWS reserves switchovers for healthy regions, so a person moves {found.name}: see `failover database status {found.name}`"
+        return Decision(
+            situation=found,
+            target=target,
+            refusal=found.refuse(NO_WRITER, sentence),
+            prepares=True,
+            command=command,
+        )
     if request.run_kind is RunKind.DRAIN and (stranded := _stranded(found, request, target)):
         sentence = (
             f"{stranded} would keep clients beside a copy of {found.name}: drain the whole region, or move the database first "

@@ -7,7 +7,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.replication import Deposed, MemberRole
 from failover.model.steps import Step
-from failover.planner.databases.rebuilding import steps_by_hand
+from failover.planner.databases.rebuilding import steps_by_hand, why_by_hand
 from failover.planner.databases.situation import Situation, clock_text
 from failover.planner.databases.writer_steps import Chain
 
@@ -66,7 +66,7 @@ def plan_rejoin(found: Situation, cluster: ClusterName, *, discards: bool) -> Pl
 
 
 def _not_by_us(found: Situation, deposed: Deposed, *, discards: bool) -> Refusal | None:
-    cluster, writer, driver = deposed.cluster, found.state.writer, found.database.driver
+    cluster, writer = deposed.cluster, found.state.writer
     if not discards:
         return found.refuse(
             "discard", f"{beyond_history(found, deposed)}. Save what you need, then add --discard"
@@ -77,22 +77,9 @@ def _not_by_us(found: Situation, deposed: Deposed, *, discards: bool) -> Refusal
         return found.refuse(
             "no-writer", f"{found.name} has no writer that answers, so nothing of {cluster} is discarded"
         )
-    cannot, member = f"The driver {driver} cannot discard that. By hand", found.member(cluster)
-    if driver is Driver.PATRONI:
-        runs = found.answers_as(cluster, MemberRole.WRITER) or found.answers_as(cluster, MemberRole.COPY)
-        timeline = member.look.timeline
-        if runs and timeline is not None and timeline == found.member(writer).look.timeline:
-            cannot = f"Both are on timeline {timeline}, so Patroni would rewind nothing. By hand"
-        elif runs:
-            return None
-        elif member.answers(found.now) and member.look.configured is MemberRole.COPY:
-            sentence = (
-                f"Patroni at {cluster} is told to follow already, and does not run as a copy yet: see its log"
-            )
-            return found.refuse("rejoin-under-way", sentence)
-        elif not found.database.can_fence(cluster):
-            cannot = "Patroni rewinds only a member that runs: start it where no client reaches it, and give this again. Or by hand"
-    sentence = f"{beyond_history(found, deposed)}. {cannot}:"
+    if not (why := why_by_hand(found, cluster)):
+        return None
+    sentence = f"{beyond_history(found, deposed)}. {why}. By hand:"
     return found.refuse("by-hand", sentence, *steps_by_hand(found, deposed, writer))
 
 
@@ -130,3 +117,16 @@ def _plan(
         ),
         steps=steps,
     )
+
+
+def way_back(found: Situation, cluster: ClusterName) -> tuple[str, str]:
+    """A sentence on how this old writer becomes a copy, and the command for that. The command is never one that would be refused."""
+    member, rejoin = found.member(cluster), found.rejoin_command(cluster)
+    if not why_by_hand(found, cluster):
+        return "To make it a copy again:", rejoin
+    if found.database.driver is Driver.AURORA_GLOBAL and member.look.configured is MemberRole.COPY:
+        return "AWS rebuilds it. To wait for that:", found.watch_command(cluster)
+    sentence = "It has to be cloned anew. This prints the commands:"
+    if member.look.configured is MemberRole.COPY:
+        sentence = "It is set to be a copy, and does not follow yet. If no rewind or clone is under way there, this prints the commands for one:"
+    return sentence, f"{rejoin} --print-commands"

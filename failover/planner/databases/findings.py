@@ -8,17 +8,23 @@ from failover.model.reasons import Refusal
 from failover.model.replication import FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
-from failover.planner.databases.deposed import beyond_history, owed_fences
+from failover.planner.databases.deposed import beyond_history, owed_fences, way_back
 from failover.planner.databases.evidence import is_seen_without_writer
 from failover.planner.databases.promoting import command_for_writer
 from failover.planner.databases.situation import NO_WRITER, Situation, clock_text
-from failover.planner.databases.switching import awaits_first_segment, lossless_target
+from failover.planner.databases.switching import (
+    awaits_first_segment,
+    is_aurora_in_a_lost_region,
+    lossless_target,
+)
 from failover.planner.databases.writer_steps import name_change
 
 PATIENCE_S = 30.0
 """A restart of an instance is over sooner."""
 MOVE_S = 50.0
 """A demotion and a promotion together are over sooner."""
+DEMOTION_S = 25.0
+"""A demotion that takes longer is named."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,13 +49,14 @@ def findings_of(
     elif not moving:
         rows += [
             *_no_commits(found),
+            *_stranded_writer(found),
             *_diverged(found),
             *_copies(found),
             *_obstacles(found),
             *_name(found, snapshot),
         ]
     else:
-        rows += [*_slow_move(found), *_no_commits(found)]
+        rows += [*_slow_move(found), *_hung_demotion(found), *_no_commits(found)]
     return rows
 
 
@@ -63,6 +70,20 @@ def _slow_move(found: Situation) -> Iterator[Finding]:
     yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
+def _hung_demotion(found: Situation) -> Iterator[Finding]:
+    record = found.state.record
+    if record.demoted is None or record.handover is not None or record.pending or record.at is None:
+        return
+    if (found.now.wall - record.at).total_seconds() >= DEMOTION_S:
+        name = record.demoted
+        summary = f"the demotion of {found.name} at {name} has not ended"
+        sentence = (
+            f"{capitalised(summary)} since {clock_text(record.at, found.now)}: {found.member(name).look.unsteady or found.silence(name)}. "
+            "PostgreSQL stops only once its archive and its standbys have all of its log: read the log of its primary."
+        )
+        yield Finding(code="member-not-ready", member=name, summary=summary, sentence=sentence)
+
+
 def _no_commits(found: Situation) -> Iterator[Finding]:
     """A writer that acknowledges nothing is no writer to its clients, so the page `no-writer` goes on."""
     writer = found.state.writer
@@ -72,6 +93,36 @@ def _no_commits(found: Situation) -> Iterator[Finding]:
         summary = f"the writer of {found.name} at {writer} commits nothing"
         sentence = f"{capitalised(summary)}: {found.member(writer).look.commit_obstacle}."
         yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
+
+
+def _is_confirmed_lost(found: Situation, cluster: ClusterName | None) -> bool:
+    verdict = found.judgement.of_cluster(cluster) if cluster is not None else None
+    return (
+        verdict is not None
+        and verdict.kind.no_longer_serves
+        and (verdict.confirmed or verdict.data_confirmed)
+    )
+
+
+def _stranded_writer(found: Situation) -> Iterator[Finding]:
+    """Automation makes no switchover here, and the applications beside the writer serve nobody until it moves."""
+    writer, copy = found.state.writer, found.best_copy()
+    if (
+        found.beside
+        and copy is not None
+        and _is_confirmed_lost(found, writer)
+        and is_aurora_in_a_lost_region(found)
+    ):
+        summary = f"the writer of {found.name} at {writer} is in a lost region"
+        sentence = (
+            f"{capitalised(summary)}, although RDS calls it available. If only your clusters have failed there, "
+            f"`{found.switch_command(copy)}` loses nothing. In an outage of AWS that switchover can hang, and keep a failover out. "
+            f"With a failover, {found.may_be_lost(copy)}:"
+        )
+        commands = (f"{command_for_writer(found, copy)} --override writer-answers",)
+        yield Finding(
+            code="writer-stranded", summary=summary, sentence=sentence, commands=commands, pages=True
+        )
 
 
 def _two_writers(found: Situation, *, fencing: bool) -> Iterator[Finding]:
@@ -120,28 +171,33 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[Finding]:
                 f"{summary}. {then}; until then its region gets no clients of this database's applications."
             )
             commands = (found.rejoin_command(name),) if found.manual else ()
+            if (
+                found.writes(name)
+                and found.writes(found.state.writer)
+                and not (moving or found.database.can_fence(name))
+            ):
+                then, command = way_back(found, name)
+                sentence, commands = f"{sentence} {then}", (command,)
             yield Finding(code="unfenced", member=name, summary=summary, sentence=sentence, commands=commands)
         else:
             summary = f"the old writer of {found.name} at {name} is no copy yet"
-            then = "" if moving else " To make it a copy again:"
-            sentence = f"{found.name}: {beyond_history(found, one)}. It takes no writes.{then}"
+            then, command = way_back(found, name)
+            sentence = f"{found.name}: {beyond_history(found, one)}. It takes no writes."
+            if found.member(name).error and found.member(name).was_fenced:
+                sentence += f" It does not answer now: {found.silence(name)}."
+            waits = moving or not (found.manual or found.writes(found.state.writer))
             yield Finding(
                 code="copy-diverged",
                 member=name,
                 summary=summary,
-                sentence=sentence,
-                commands=() if moving else (found.rejoin_command(name),),
+                sentence=sentence if waits else f"{sentence} {then}",
+                commands=() if waits else (command,),
             )
 
 
 def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
     state, now, writer = found.state, found.now, found.state.writer
-    verdict = found.judgement.of_cluster(writer) if writer is not None else None
-    lost = (
-        verdict is not None
-        and verdict.kind.no_longer_serves
-        and (verdict.confirmed or verdict.data_confirmed)
-    )
+    lost = _is_confirmed_lost(found, writer)
     stopped = lossless_target(found)
     if not (lost or stopped) and (found.manual or state.silent_s(now) < FRESH_S):
         return

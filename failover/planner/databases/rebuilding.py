@@ -1,4 +1,7 @@
-"""Writes the steps by which a person rebuilds an old writer as a copy. A line that begins with `$ ` is a command for a shell."""
+"""Decides whether an old writer has to be cloned anew by a person, and writes the commands for its own topology.
+
+A line that begins with `$ ` is a command for a shell. In each procedure the member is a copy before it can start.
+"""
 
 import json
 import shlex
@@ -7,21 +10,43 @@ from collections.abc import Iterator
 from failover.model.databases import Driver
 from failover.model.ids import ClusterName
 from failover.model.reasons import SHELL_PROMPT
-from failover.model.replication import Deposed
+from failover.model.replication import Deposed, MemberRole
 from failover.planner.databases.situation import Situation
 
 CLUSTERS = "clusters.postgresql.cnpg.io"
 BARMAN_PLUGIN = "barman-cloud.cloudnative-pg.io"
 OLD_NOTES = ("cnpg.io/fencedInstances", "failover/fenced", "kubectl.kubernetes.io/last-applied-configuration")
+TOOLS = "The commands need kubectl and jq. If your contexts are not named like the clusters, change --context"
 Step = tuple[str, ...]
 """A sentence, and its commands."""
 
 
+def why_by_hand(found: Situation, cluster: ClusterName) -> str:
+    """Why the driver cannot make this old writer a copy, as a sentence without its full stop; "" if it can."""
+    driver, writer = found.database.driver, found.state.writer
+    if driver is not Driver.PATRONI:
+        return "" if found.manual else f"The driver {driver} cannot discard that"
+    member = found.member(cluster)
+    if member.look.configured is MemberRole.COPY and member.look.source == writer:
+        return "Patroni is told to follow, and does not. Unless its log shows a rewind or a clone under way, it needs a new clone"
+    if not any(found.answers_as(cluster, role) for role in (MemberRole.WRITER, MemberRole.COPY)):
+        if found.database.can_fence(cluster):
+            return "Patroni rewinds only a member that runs, and this one must not start as a writer"
+        return "Patroni rewinds only a member that runs: start it where no client reaches it"
+    timeline = member.look.timeline
+    if writer is not None and timeline is not None and timeline == found.member(writer).look.timeline:
+        return f"Both are on timeline {timeline}, so Patroni would rewind nothing"
+    if not member.look.may_rewind:
+        return "Patroni rewinds nothing until you run `patronictl edit-config -s postgresql.use_pg_rewind=true` there"
+    return ""
+
+
 def steps_by_hand(found: Situation, deposed: Deposed, writer: ClusterName) -> list[str]:
-    steps = {Driver.AURORA_GLOBAL: _of_aurora, Driver.PATRONI: _of_patroni}.get(
+    of_patroni = _of_stateful_set if found.database.member(deposed.cluster).stateful_set else _of_machines
+    steps = {Driver.AURORA_GLOBAL: _of_aurora, Driver.PATRONI: of_patroni}.get(
         found.database.driver, _of_cloudnative_pg
     )
-    last = (f"`failover database status {found.name}` shows it as a copy once it follows",)
+    last = ("Wait until it follows the writer", found.watch_command(deposed.cluster))
     return [
         line
         for number, (sentence, *commands) in enumerate((*steps(found, deposed, writer), last), 1)
@@ -30,39 +55,120 @@ def steps_by_hand(found: Situation, deposed: Deposed, writer: ClusterName) -> li
 
 
 def _of_aurora(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
-    yield ("Copy the snapshot rds:unplanned-global-failover-… if you need it",)
-    yield ("AWS rebuilds the cluster by itself",)
+    if found.member(writer).look.detached:
+        yield (
+            f"{writer} has left the global cluster, so AWS rebuilds nothing. Take a snapshot of the old writer, and delete it",
+        )
+        yield (
+            f"Create a global cluster from {found.database.member(writer).name}, add a secondary in the old region, and name both in the policy",
+        )
+    else:
+        yield (
+            "Copy the snapshot rds:unplanned-global-failover-… if you need it. AWS rebuilds the cluster by itself",
+        )
 
 
-def _of_patroni(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
-    """It is configured as a standby before it starts, or it would begin a new database, as a writer."""
-    source = found.database.member(writer)
-    yield (
-        f"Stop every instance in {deposed.cluster}, unless it is fenced. Save their data directories if you need them, and empty them",
-    )
-    yield ("Remove its keys from Patroni's store, by `patronictl remove` with its scope",)
+def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
+    """The clone keeps the system identifier, so Patroni's own store needs no other change, whichever it is."""
+    source, old = found.database.member(writer), f"old-{found.now.wall:%Y%m%d%H%M%S}"
+    host = source.host.rstrip(".")
+    settings = ("--set", f"standby_cluster.host={host}", "--set", f"standby_cluster.port={source.port}")
     yield (
         (
-            f"In the configuration file of each instance, set `bootstrap.dcs.standby_cluster: {{host: {source.host.rstrip('.')}, port: {source.port}, "
-            "create_replica_methods: [basebackup]}`. If it archives its log, give it a new folder, and keep the old one"
+            f"Type the commands on the instances of {deposed.cluster}, as Patroni's user. Export PATRONICTL_CONFIG_FILE as the path "
+            "of its configuration, PGDATA as its `data_dir`, and PGUSER as its replication user"
         ),
     )
-    yield ("Only then start the instances again",)
+    yield (
+        "On one instance, make it a standby cluster, and pause Patroni. If it archives its log, give it a new folder now",
+        f"{shlex.join(('patronictl', 'edit-config', '--force', *settings))} && patronictl pause --wait",
+    )
+    clone = shlex.join(("pg_basebackup", f"--host={host}", f"--port={source.port}", "--checkpoint=fast"))
+    yield (
+        f"On every instance, clone the writer. The old data stays in PGDATA.{old}, so the disk needs room for both",
+        (
+            f'{clone} --pgdata="${{PGDATA:?}}.new" && touch "$PGDATA.new/standby.signal" && {{ pg_ctl stop || ! pg_ctl status; }} && '
+            f'mv "$PGDATA" "$PGDATA.{old}" && mv "$PGDATA.new" "$PGDATA"'
+        ),
+    )
+    yield ("On one instance, let Patroni start them", "patronictl resume --wait")
+
+
+def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
+    """Without the key `initialize` and with empty volumes, Patroni clones the source that its dynamic configuration names."""
+    cluster, source = deposed.cluster, found.database.member(writer)
+    name, replicas = found.database.member(cluster).stateful_set, found.member(cluster).look.instances
+    own, state = (shlex.quote(f"{name}-{deposed.at:%Y%m%d%H%M%S}-{part}.json") for part in ("set", "state"))
+    jq = f"jq --slurpfile set {own}"
+    lifted = {"metadata": {"annotations": {"failover/fenced-replicas": None}}, "spec": {"replicas": replicas}}
+    yield (TOOLS,)
+    yield (
+        "Stop its instances. Snapshot their volumes if you need them. If it archives its log, give it a new folder, and keep the old one",
+        _kubectl(found, cluster, "scale", "statefulset", name, "--replicas=0"),
+        _kubectl(
+            found,
+            cluster,
+            "wait",
+            "statefulset",
+            name,
+            "--for=jsonpath={.status.replicas}=0",
+            "--timeout=10m",
+        ),
+        f"{_kubectl(found, cluster, 'get', 'statefulset', name, '--output=json')} >{own}",
+    )
+    yield (
+        (
+            "Write Patroni's state as that of a new standby cluster. If that state is in etcd or Consul, the file stays empty: then set "
+            f"`standby_cluster` by `patronictl edit-config`, delete the key `initialize` and the volume claims, and scale it to {replicas}"
+        ),
+        f"{_kubectl(found, cluster, 'get', 'configmaps,endpoints', '--output=json')} | {jq} {shlex.quote(_standby_filter(source.host.rstrip('.'), source.port))} >{state}",
+    )
+    claims = '.items[] | select(.metadata.name | sub("-[0-9]+$"; "") | IN($set[0] | .spec.volumeClaimTemplates[].metadata.name + "-" + .metadata.name))'
+    yield (
+        "Store that state, delete its volume claims, and only then start it",
+        " && ".join(
+            (
+                f"{_kubectl(found, cluster, 'replace', '--filename')} {state}",
+                f"{_kubectl(found, cluster, 'get', 'persistentvolumeclaims', '--output=json')} | {jq} {shlex.quote(claims)} | {_kubectl(found, cluster, 'delete', '--filename=-')}",
+                _kubectl(found, cluster, "patch", "statefulset", name, "--patch", json.dumps(lifted)),
+            )
+        ),
+    )
+
+
+def _standby_filter(host: str, port: int) -> str:
+    """For jq. Patroni gives the object that holds its state the labels by which it finds its pods."""
+    kept = ".failover_restore_command"
+    return " | ".join(
+        (
+            ".items[]",
+            "select(.metadata.annotations.config and .metadata.labels)",
+            "select((.metadata.labels | to_entries) - ($set[0].spec.template.metadata.labels | to_entries) == [])",
+            "del(.metadata.annotations.initialize, .metadata.annotations.history)",
+            (
+                f".metadata.annotations.config |= (fromjson | del(.pause) | .standby_cluster |= (. + {json.dumps({'host': host, 'port': port})} | "
+                f"if {kept} then .restore_command = {kept} | del({kept}) else . end) | tojson)"
+            ),
+        )
+    )
 
 
 def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
-    """The new Cluster is a copy from its creation on. The old archive stays: it may hold the lost writes."""
+    """The new Cluster is a copy from its creation on. The old archive stays: it may hold the lost writes.
+
+    Each printing has a `serverName` of its own, and reads the earlier manifest if the Cluster is deleted already.
+    """
     cluster, look = deposed.cluster, found.member(deposed.cluster).look
     name = found.database.member(cluster).name
     own, source = (
         look.own_name or name,
         found.member(writer).look.own_name or found.database.member(writer).name,
     )
-    server = f"{own}-{deposed.at:%Y%m%d%H%M%S}"
-    file, entry = shlex.quote(f"{server}.json"), _entry_filter(own, server)
-    yield (
-        "The commands need kubectl and jq. Put the names of your contexts after --context, if they differ from those of the clusters",
-    )
+    server = f"{own}-{found.now.wall:%Y%m%d%H%M%S}"
+    entry = _entry_filter(own, server)
+    file, new = (shlex.quote(f"{own}-{deposed.at:%Y%m%d%H%M%S}.{end}") for end in ("json", "new"))
+    present = f"{{ {_kubectl(found, cluster, 'get', CLUSTERS, name, '--output=json')} || cat {file}; }}"
+    yield (TOOLS,)
     if look.from_archive:
         yield (
             f"Take a base backup of the writer at {writer}, from which the copy will recover",
@@ -70,16 +176,16 @@ def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) 
         )
     yield (
         f"Write its new manifest, as a copy of {source}. If it has an archive, it gets the new serverName {server}, and the old archive stays",
-        f"{_kubectl(found, cluster, 'get', CLUSTERS, name, '--output=json')} | jq {shlex.quote(_copy_filter(source, server, entry, look.from_archive))} >{file}",
+        f"{present} | jq {shlex.quote(_copy_filter(source, server, entry, look.from_archive))} >{new} && test -s {new} && mv {new} {file}",
     )
     yield (
         "Snapshot its volumes if you need them. If GitOps delivers this Cluster, suspend that, and give Git the new `bootstrap`, `replica` and serverName. Then replace it",
-        f"test -s {file} && {_kubectl(found, cluster, 'delete', CLUSTERS, name, '--cascade=foreground')}",
+        f"test -s {file} && {_kubectl(found, cluster, 'delete', CLUSTERS, name, '--cascade=foreground', '--ignore-not-found')}",
         _kubectl(found, cluster, "create", "--filename") + f" {file}",
     )
     others = [(one, found.database.member(one).name) for one in found.database.clusters if one != cluster]
     yield (
-        "Tell the other members that serverName. If they stream with certificates that the operator has made for it, copy its new ones to them",
+        "Tell the other members that serverName; repeat a command that meets a conflict. If they stream with certificates that the operator has made for it, copy its new ones to them",
         *(
             f"{_kubectl(found, at, 'get', CLUSTERS, its, '--output=json')} | jq {shlex.quote(entry)} | {_kubectl(found, at, 'replace', '--filename=-')}"
             for at, its in others

@@ -149,6 +149,9 @@ class Situation:
     def rejoin_command(self, cluster: ClusterName) -> str:
         return f"failover database rejoin {self.name} --member {cluster} --discard"
 
+    def watch_command(self, cluster: ClusterName) -> str:
+        return f"failover database rejoin {self.name} --member {cluster} --watch"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:

@@ -5,8 +5,10 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from failover.model.database_steps import Way
+from failover.model.databases import Driver
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName
 from failover.model.policy import Mode
+from failover.model.replication import ESTIMATE_AGE_MAX_S
 from failover.planner.databases.promoting import after_loss
 from failover.planner.fleet_view import FleetView
 
@@ -32,11 +34,10 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
         decision, copy = after_loss(found, lost), found.best_copy(lost)
         copy = None if copy is not None and found.member(copy).look.obstacle else copy
         automatic = decision.way is Way.UNFENCED and found.mode is Mode.AUTO
-        who = (
-            f"automation promotes {copy} after {found.database.after_s:g} s"
-            if automatic
-            else f"a person has to promote {copy}"
-        )
+        after = f"{found.database.after_s:g} s"
+        if found.database.driver is Driver.AURORA_GLOBAL and found.database.after_s < ESTIMATE_AGE_MAX_S:
+            after = f"{found.database.after_s:g} to {ESTIMATE_AGE_MAX_S:g} s, once CloudWatch shows that it receives nothing"
+        who = f"automation promotes {copy} after {after}" if automatic else f"a person has to promote {copy}"
         then = f"{who}, and {found.may_be_lost(copy)}" if copy is not None else "no copy could take over"
         if copy is not None and (wait_s := found.state.archive_wait_s(copy)):
             then += f"; an archive feeds {copy}, so a loss can take the writes of {wait_s:g} s"

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 
 from failover.model.database_steps import Way
+from failover.model.databases import Driver
 from failover.model.ids import ClusterName
 from failover.model.reasons import Refusal
 from failover.model.replication import MemberRole
@@ -42,6 +43,14 @@ def _to(found: Situation, target: ClusterName, overrides: Collection[str]) -> De
     return Decision(
         situation=found, target=target, way=Way.PLANNED, overridden=("copy-behind",) * bool(behind)
     )
+
+
+def is_aurora_in_a_lost_region(found: Situation) -> bool:
+    """A switchover may hang there, and would keep a failover out. RDS can call a cluster available in a partial outage."""
+    region_of, writer = found.policy.fleet.region_of, found.state.writer
+    if found.database.driver is not Driver.AURORA_GLOBAL or writer is None:
+        return False
+    return all(found.is_lost(name) for name, region in region_of.items() if region == region_of[writer])
 
 
 def two_writers(found: Situation) -> Refusal | None:

@@ -89,8 +89,8 @@ def failover_layout() -> str:
             say("Building failover's image, which takes some minutes.")
             for outdated in built.glob("[!.]*"):
                 shutil.rmtree(outdated)
-            _run(["deploy/image/build.sh", sys.executable, str(built / "new"), IMAGE])
-            _publish(built / "new", layout)
+            run_builder(["deploy/image/build.sh", sys.executable, str(built / "new"), IMAGE])
+            publish_layout(built / "new", layout)
     return f"{layout}:{IMAGE.rpartition(':')[2]}"
 
 
@@ -102,19 +102,19 @@ def earlier_checkout() -> Path:
             say(f"Building the image of {EARLIER_COMMIT}, which takes some minutes.")
             shutil.rmtree(new := folder.with_suffix(".new"), ignore_errors=True)
             new.mkdir()
-            _run(["git", "archive", f"--output={new}/files.tar", EARLIER_COMMIT])
-            _run(["tar", "-xf", "files.tar"], new)
-            _run(["deploy/image/build.sh", sys.executable, "build/image", EARLIER_IMAGE], new)
-            _publish(new, folder)
+            run_builder(["git", "archive", f"--output={new}/files.tar", EARLIER_COMMIT])
+            run_builder(["tar", "-xf", "files.tar"], new)
+            run_builder(["deploy/image/build.sh", sys.executable, "build/image", EARLIER_IMAGE], new)
+            publish_layout(new, folder)
     return folder
 
 
 def install_wheel(target: Path, checkout: Path = CHECKOUT) -> None:
     """Installs a checkout into `target` as its wheel has it, without dependencies."""
     with tempfile.TemporaryDirectory() as source:
-        _run(["cp", "-rL", *WHEEL_SOURCES, source], checkout)
+        run_builder(["cp", "-rL", *WHEEL_SOURCES, source], checkout)
         options = ["--quiet", "--no-deps", "--no-build-isolation", "--no-compile", "--target", str(target)]
-        _run([sys.executable, "-m", "pip", "install", *options, source])
+        run_builder([sys.executable, "-m", "pip", "install", *options, source])
 
 
 def _digest(sources: Sequence[str]) -> str:
@@ -143,17 +143,17 @@ def _build_program_image(image: ProgramImage, layout: Path) -> None:
             shutil.copy(source, root / name)
         for name, text in image.files.items():
             (root / name).write_text(text)
-        _run(["chmod", "-R", "a+rX", str(root)])
+        run_builder(["chmod", "-R", "a+rX", str(root)])
         (root / "tmp").mkdir()
         (root / "tmp").chmod(0o1777)
         with tarfile.open(layer, "w") as archive:
             archive.add(root, ".")
         entrypoint = [f"--config.entrypoint={word}" for word in (f"/{inside}", *image.arguments)]
-        _run(["umoci", "init", "--layout", str(new)])
-        _run(["umoci", "new", "--image", f"{new}:1"])
-        _run(["umoci", "raw", "add-layer", "--image", f"{new}:1", str(layer)])
-        _run(["umoci", "config", "--image", f"{new}:1", *entrypoint, *image.options])
-        _publish(new, layout)
+        run_builder(["umoci", "init", "--layout", str(new)])
+        run_builder(["umoci", "new", "--image", f"{new}:1"])
+        run_builder(["umoci", "raw", "add-layer", "--image", f"{new}:1", str(layer)])
+        run_builder(["umoci", "config", "--image", f"{new}:1", *entrypoint, *image.options])
+        publish_layout(new, layout)
 
 
 def _libraries(program: Path) -> set[Path]:
@@ -166,13 +166,13 @@ def _libraries(program: Path) -> set[Path]:
     return {Path(name) for name in re.findall(r"(/\S+) \(0x", "".join(listed))}
 
 
-def _publish(new: Path, layout: Path) -> None:
+def publish_layout(new: Path, layout: Path) -> None:
     """Renames a finished layout, so that an interrupted build leaves none."""
-    _run(["chmod", "-R", "a+rX", str(new)])
+    run_builder(["chmod", "-R", "a+rX", str(new)])
     new.rename(layout)
 
 
-def _run(command: Sequence[str], folder: Path = CHECKOUT) -> None:
+def run_builder(command: Sequence[str], folder: Path = CHECKOUT) -> None:
     # tests/conftest.py hides the system's CAs, which pip and apt need.
     environment = {
         key: value for key, value in os.environ.items() if (key, value) != ("SSL_CERT_FILE", os.devnull)

@@ -57,7 +57,7 @@ class Rig:
         self._start_hub([Path(layout.rpartition(":")[0]) for layout in layouts.values()], hours)
         for region in self.regions.values():
             region.start()
-        self._push(layouts)
+        self.push(layouts)
         with ThreadPoolExecutor() as pool:
             list(pool.map(Region.install_addons, self.regions.values()))
 
@@ -87,7 +87,7 @@ class Rig:
         checkout, wheel = images.earlier_checkout(), self.folder / "earlier-wheel"
         if not wheel.exists():
             images.install_wheel(wheel, checkout)
-            self._push({images.EARLIER_IMAGE.partition("/")[2]: f"{checkout}/build/image:earlier"})
+            self.push({images.EARLIER_IMAGE.partition("/")[2]: f"{checkout}/build/image:earlier"})
         present = self.laptop.variables["PYTHONPATH"]
         self.laptop.variables["PYTHONPATH"] = f"{wheel}:{present}"
         try:
@@ -159,7 +159,7 @@ class Rig:
             )
         until("the resolver", lambda: self.laptop.attempt(f"dig @{RESOLVER} test").returncode == 0, 60)
 
-    def _push(self, layouts: Mapping[str, str]) -> None:
+    def push(self, layouts: Mapping[str, str]) -> None:
         options = (
             f"--insecure-policy --tmpdir {self.hub} copy --quiet --retry-times 5 --dest-tls-verify=false"
         )

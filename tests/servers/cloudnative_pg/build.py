@@ -1,37 +1,59 @@
-"""Builds CloudNativePG's `manager` once into a cache, and keeps the manifest of its release beside it.
+"""Builds CloudNativePG and its barman-cloud plugin once into a cache, each with the manifest of its release.
 
-Run it as `python -m tests.servers.cloudnative_pg.build`.
+`python -m tests.servers.cloudnative_pg.build` builds the operator. Only the tests on real nodes need the plugin.
 """
 
 import os
 import shutil
 import subprocess
+from dataclasses import dataclass
 from pathlib import Path
 
 from tests.servers.kubernetes import build as kubernetes
 
-MODULE = "github.com/cloudnative-pg/cloudnative-pg"
-MANAGER = kubernetes.Program(
-    name="manager", package=f"{MODULE}/cmd/manager", module=MODULE, folder=Path(__file__).resolve().parent
-)
-VERSION = kubernetes.wanted_version(MANAGER)
+HERE = Path(__file__).resolve().parent
 POSTGRES_MAJOR_MIN = 14
 
 
-def cache_folder() -> Path:
-    return kubernetes.cache_folder().parents[1] / "cloudnative-pg" / VERSION
+@dataclass(frozen=True, kw_only=True)
+class Project:
+    """`folder` has the `go.mod` that pins it. `manifest` is a path in its sources, and may hold `{version}`."""
+
+    name: str
+    folder: Path
+    manifest: str
+
+    @property
+    def program(self) -> kubernetes.Program:
+        module = f"github.com/cloudnative-pg/{self.name}"
+        return kubernetes.Program(
+            name="manager", package=f"{module}/cmd/manager", module=module, folder=self.folder
+        )
+
+    @property
+    def version(self) -> str:
+        return kubernetes.wanted_version(self.program)
+
+    @property
+    def cache(self) -> Path:
+        return kubernetes.cache_folder().parents[1] / self.name / self.version
 
 
-def manager() -> Path:
-    return cache_folder() / MANAGER.name
+OPERATOR = Project(name="cloudnative-pg", folder=HERE, manifest="releases/cnpg-{version}.yaml")
+PLUGIN = Project(name="plugin-barman-cloud", folder=HERE / "barman_plugin", manifest="manifest.yaml")
+VERSION = OPERATOR.version
 
 
-def release() -> Path:
-    return cache_folder() / "release.yaml"
+def manager(project: Project = OPERATOR) -> Path:
+    return project.cache / project.program.name
 
 
-def is_built() -> bool:
-    return manager().is_file() and release().is_file()
+def release(project: Project = OPERATOR) -> Path:
+    return project.cache / "release.yaml"
+
+
+def is_built(project: Project = OPERATOR) -> bool:
+    return manager(project).is_file() and release(project).is_file()
 
 
 def find_postgres() -> Path | None:
@@ -42,28 +64,32 @@ def find_postgres() -> Path | None:
     return found[max(found)] if found and max(found) >= POSTGRES_MAJOR_MIN else None
 
 
-def build_missing() -> None:
+def build_missing(project: Project = OPERATOR) -> None:
     """Raises BuildError."""
-    cache = cache_folder()
+    cache, module = project.cache, project.program.module
     cache.mkdir(parents=True, exist_ok=True)
     with kubernetes.alone(cache):
-        if is_built():
+        if is_built(project):
             return
-        kubernetes.say(f"Building CloudNativePG {VERSION} into {cache}: 2 to 8 minutes on two cores, once.")
+        kubernetes.say(
+            f"Building {project.name} {project.version} into {cache}: 2 to 8 minutes on two cores, once."
+        )
         go = kubernetes.find_go()
-        kubernetes.build_module(go, MANAGER.folder, [MANAGER], cache)
+        kubernetes.build_module(go, project.folder, [project.program], cache)
         listed = subprocess.run(
-            [go, "list", "-m", "-f", "{{.Dir}}", MODULE],
-            cwd=MANAGER.folder,
+            [go, "list", "-m", "-f", "{{.Dir}}", module],
+            cwd=project.folder,
             env={**os.environ, "GOTOOLCHAIN": "local", "GOWORK": "off"},
             capture_output=True,
             text=True,
             check=False,
         )
-        source = Path(listed.stdout.strip()) / "releases" / f"cnpg-{VERSION.removeprefix('v')}.yaml"
+        source = Path(listed.stdout.strip()) / project.manifest.format(
+            version=project.version.removeprefix("v")
+        )
         if listed.returncode != 0 or not source.is_file():
-            raise kubernetes.BuildError(f"The module {MODULE} has no {source.name}: {listed.stderr.strip()}")
-        Path(shutil.copyfile(source, cache / ".release")).replace(release())
+            raise kubernetes.BuildError(f"The module {module} has no {source.name}: {listed.stderr.strip()}")
+        Path(shutil.copyfile(source, cache / ".release")).replace(release(project))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,43 @@
+"""After the loss of a writer's cluster, the applications beside it leave the whole region. Others leave only the lost clusters."""
+
+from collections.abc import Callable, Collection
+from dataclasses import replace
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.policy import Application
+from failover.planner.databases.situation import Decision
+from failover.planner.fleet_view import FleetView
+from failover.planner.steps.builder import ApplicationSteps
+
+PlanSome = Callable[[FleetView, tuple[Application, ...]], list[ApplicationSteps]]
+
+
+def plan_with_followers(
+    fleet: FleetView, concerned: tuple[Application, ...], plan_some: PlanSome
+) -> list[ApplicationSteps]:
+    """The followers of each writer are placed on their own, as if the rest of its region were lost too."""
+    parts: dict[ApplicationName, ApplicationSteps] = {}
+    for decision in fleet.decisions.values() if fleet.unplanned else ():
+        if also := _left_behind(decision, fleet.sources):
+            beside = tuple(one for one in concerned if one.beside == decision.situation.database.name)
+            parts |= {
+                one.plan.application: one
+                for one in plan_some(replace(fleet, sources=fleet.sources | also), beside)
+            }
+    if not parts:
+        return plan_some(fleet, concerned)
+    rest = plan_some(fleet, tuple(one for one in concerned if one.name not in parts))
+    parts |= {one.plan.application: one for one in rest}
+    return [parts[one.name] for one in concerned]
+
+
+def _left_behind(decision: Decision, sources: Collection[ClusterName]) -> frozenset[ClusterName]:
+    """The clusters of the applications that are not lost, in the region that the writer leaves."""
+    found, target = decision.situation, decision.target
+    if target is None or not (decision.way is not None or decision.prepares):
+        return frozenset()
+    region_of, record = found.policy.fleet.region_of, found.state.record
+    writers = {found.state.writer, record.demoted, *(one.cluster for one in record.deposed)}
+    left = {region_of[name] for name in sources if name in writers} - {region_of[target]}
+    clusters = (name for one in found.beside for name in one.clusters)
+    return frozenset(name for name in clusters if region_of[name] in left and name not in sources)
