@@ -99,7 +99,7 @@ def what_is_done(status: Status, outage: Outage) -> str:
     if names_wait(status, outage):
         return "Its DNS names change as soon as their zone can be read."
     if any(item["code"] == "no-writer" for item in refusals_of(status, outage)):
-        return "Applications beside a database keep their names until it has a writer."
+        return "Applications beside a database keep their names until its writer has moved."
     if run is not None and _failure(status, outage):
         return f"The {run['run_kind']} failed, and automation will try again."
     if refusals := refusals_of(status, outage):

@@ -245,8 +245,9 @@ def clone_anew(fleet: PostgresFleet, writer: str) -> None:
     said = fleet.failover("database", "rejoin", ORDERS, "--discard", "--yes", expect=None)
     commands = re.findall(r"(?m)^ +\$ (.*)$", said)
     assert commands, said
-    for command in commands:
+    for command in commands[:-1]:
         fleet.shell(command)
+    assert "follows the writer" in fleet.failover(*shlex.split(commands[-1])[1:])
     fleet.until_current(writer)
 
 

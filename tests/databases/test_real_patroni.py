@@ -1,6 +1,7 @@
 """Real Patroni and PostgreSQL under the shipped controller, with a client that writes and remembers."""
 
 import json
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -9,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from failover.model.database_steps import Until
 from failover.model.databases import Database, DatabaseMember, Driver
 from failover.model.drills import Drill, DrillOutcome, How
 from failover.model.errors import Refused
 from failover.model.ids import ClusterName
 from failover.model.journal import RunState
+from failover.model.reasons import SHELL_PROMPT
 from failover.model.replication import MemberState
-from failover.planner.databases.writer_steps import DEADLINES_S
+from failover.status.conditions import conditions_of
 from tests.databases.driving import fleet_around, offered, printed_time, private_file
 from tests.servers.patroni.sites import PASSWORD, USER, Sites, running_sites
 from tests.support.database_fleet import NORTH, ORDERS, PERSON, SOUTH, DatabaseFleet
@@ -117,11 +118,24 @@ async def test_a_failover_inside_the_writer_pages_nobody_and_the_copy_follows_it
         assert fleet.log.pages == []
 
 
-async def test_after_a_loss_the_printed_time_holds_and_the_returning_writer_pages(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setitem(DEADLINES_S, Until.FOLLOWS, 30.0)
-    async with story() as (sites, fleet):
+async def type_printed_commands(sites: Sites, fleet: DatabaseFleet, command: str) -> None:
+    """On the instances that each step names. The last command only watches, which the caller does."""
+    with pytest.raises(Refused) as refused:
+        await fleet.type(command)
+    instances = sites.north.instances
+    for line in refused.value.refusals[0].evidence[:-1]:
+        if not line.startswith(SHELL_PROMPT):
+            instances = sites.north.instances[: None if "On every instance" in line else 1]
+            continue
+        for one in instances:
+            await one.shell(line.removeprefix(SHELL_PROMPT))
+
+
+async def test_the_whole_circle_by_what_status_offers_and_rejoin_prints() -> None:
+    async with story(instances=2) as (sites, fleet):
+        await switch(sites, fleet, SOUTH)
+        await switch(sites, fleet, NORTH)
+        await fleet.until(lambda: seen(fleet, SOUTH).look.streaming, seconds=90)
         sites.north.flows.clear()
         await sites.written(100)
         assert seen(fleet, SOUTH).look.streaming, "a stalled copy is known to say so"
@@ -137,16 +151,31 @@ async def test_after_a_loss_the_printed_time_holds_and_the_returning_writer_page
         fleet.revive_cluster(NORTH)
         assert "stop it by hand" in (await offered(fleet, "two-writers"))[0]
         assert "two-writers" in fleet.pages()
-        # It has promoted itself to the number of the new writer's timeline, so Patroni sees no reason to rewind it.
-        run = await fleet.type(REJOIN)
-        assert run.state is not RunState.DONE
-        assert any("must replay the writer's log, but after" in line for line in fleet.log.lines)
-        assert (
-            "is no copy yet"
-            in (await offered(fleet, "copy-diverged"))[0] + fleet.conditions()["copy-diverged"].summary
-        )
-        with pytest.raises(Refused, match="no copy yet"):
+        with pytest.raises(Refused, match="two writers"):
             await fleet.type(SWITCH.format(NORTH))
+
+        # It has promoted itself to the number of the new writer's timeline, so Patroni sees no reason to rewind it.
+        _, (command,) = await offered(fleet, "unfenced")
+        assert command == f"{REJOIN} --print-commands"
+        kept = await sites.south.rows()
+        await type_printed_commands(sites, fleet, command)
+        await fleet.until(
+            lambda: "rejoin" not in str(fleet.conditions()) and seen(fleet, NORTH).follows, seconds=120
+        )
+        await sites.written(20)
+        lost = await sites.lost(sites.south)
+
+        await fleet.until(
+            lambda: (
+                "failover failback region/north" in str(conditions_of(fleet.controller.status(), time.time()))
+            ),
+            seconds=120,
+        )
+        await fleet.until(lambda: not seen(fleet, NORTH).look.unsteady, seconds=90)
+        assert (await fleet.carry_out("failback", "region/north")).state is RunState.DONE
+        await sites.written(20)
+        assert (await sites.lost(sites.north), fleet.published()) == (lost, [NORTH])
+        assert kept < await sites.north.rows()
 
 
 async def test_a_rejoin_rewinds_an_old_writer_that_has_kept_running() -> None:

@@ -94,7 +94,12 @@ class Region:
         return {**webhook, "clientConfig": {"url": url, "caBundle": bundle}}
 
     def start_operator(self) -> None:
-        self.wait(lambda: self.plane.admin.request("GET", self.clusters)[0] == 200, "kind Cluster")
+        """It exits if one of its kinds is not served yet."""
+        for kind in (
+            one["spec"]["names"]["plural"] for one in _release() if one["kind"] == "CustomResourceDefinition"
+        ):
+            path = f"/apis/postgresql.cnpg.io/v1/{kind}"
+            self.wait(lambda path=path: self.plane.admin.request("GET", path)[0] == 200, kind)
         self._operator.start()
         self.kubelet.start()
 

@@ -24,6 +24,9 @@ from tests.servers.process import Process
 from . import find_postgresql, packages
 
 NOBODY = 65534
+AS_NOBODY = (
+    ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups") if os.geteuid() == 0 else ()
+)
 USER, PASSWORD = "failover", "rest-api-secret"
 STARTS_WITHIN_S = 180.0
 SETTINGS = {
@@ -42,19 +45,14 @@ SETTINGS = {
 }
 
 
+def environment_in(folder: Path) -> dict[str, str]:
+    return {"PYTHONPATH": str(folder / "packages"), "HOME": str(folder), "LC_ALL": "C.UTF-8", "no_proxy": "*"}
+
+
 def unprivileged(name: str, folder: Path, *arguments: str | Path) -> Process:
     """Python with Patroni's packages. PostgreSQL refuses to run as root."""
-    drop = (
-        ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups") if os.geteuid() == 0 else ()
-    )
-    environment = {
-        "PYTHONPATH": str(folder / "packages"),
-        "HOME": str(folder),
-        "LC_ALL": "C.UTF-8",
-        "no_proxy": "*",
-    }
-    command = (*drop, Path(sys.executable).resolve(), *arguments)
-    return Process(name, command, folder=folder, environment=environment)
+    command = (*AS_NOBODY, Path(sys.executable).resolve(), *arguments)
+    return Process(name, command, folder=folder, environment=environment_in(folder))
 
 
 class Instance:
@@ -103,6 +101,28 @@ class Instance:
                     with suppress(ProcessLookupError):
                         os.kill(pid, signal.SIGKILL)
                 (self.data / "postmaster.pid").unlink()
+
+    async def shell(self, command: str) -> None:
+        """Runs a command line on its machine, as its user, with the variables that `database rejoin` asks for."""
+        variables = {
+            **environment_in(self.data.parent),
+            "PATH": f"{find_postgresql()}:{os.defpath}",
+            "PATRONICTL_CONFIG_FILE": f"{self.data}.yaml",
+            "PGDATA": str(self.data),
+            "PGUSER": "replicator",
+        }
+        patronictl = f"patronictl() {{ {Path(sys.executable).resolve()} -c 'from patroni.ctl import ctl; ctl()' \"$@\"; }}"
+        words = [*AS_NOBODY, "bash", "-c", f"{patronictl}; {command}"]
+        done = await asyncio.to_thread(
+            subprocess.run,
+            words,
+            env=variables,
+            cwd=self.data.parent,
+            capture_output=True,
+            text=True,
+            timeout=STARTS_WITHIN_S,
+        )
+        assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
 
     async def answers(self, path: str) -> bool:
         with suppress(aiohttp.ClientError, TimeoutError):
