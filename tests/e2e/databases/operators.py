@@ -70,12 +70,12 @@ def _of_release(project: build.Project, image: str) -> list[Item]:
 
 
 def _plugin_certificates() -> list[Item]:
-    """Self-signed, as cert-manager would issue them: each side trusts the other's very certificate."""
+    """In place of cert-manager's. Each side trusts what the other's `tls.crt` holds, so that includes the authority."""
     authority, found = trustme.CA(), []
     for side in ("client", "server"):
         issued = authority.issue_cert("barman-cloud")
         data = {
-            "tls.crt": issued.cert_chain_pems[0].bytes().decode(),
+            "tls.crt": (issued.cert_chain_pems[0].bytes() + authority.cert_pem.bytes()).decode(),
             "tls.key": issued.private_key_pem.bytes().decode(),
         }
         metadata = {"name": f"barman-cloud-{side}-tls", "namespace": NAMESPACE}
