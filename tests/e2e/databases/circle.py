@@ -30,13 +30,17 @@ def add_services(fleet: Fleet, topologies: Sequence[Topology]) -> list[Service]:
     together(operators.install_operators, [fleet.regions[name] for name in MEMBERS])
     services = [Service(fleet, one) for one in topologies]
     together(Service.set_up, services)
+    tell_failover(fleet, services)
+    return services
+
+
+def tell_failover(fleet: Fleet, services: Sequence[Service]) -> None:
     for one in services:
         one.wait_for_writes(FIRST)
         one.write_policies()
     fleet.laptop.type(f"failover join {' '.join(MEMBERS)} --endpoint {INGRESS_SERVICE}")
     print(fleet.laptop.type("failover policy push --yes"))
     fleet.laptop.type("failover dns adopt main --yes")
-    return services
 
 
 def play_circle(fleet: Fleet, services: Sequence[Service]) -> None:

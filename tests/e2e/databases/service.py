@@ -46,8 +46,9 @@ class Service:
         rig = self.fleet.rig
         application = {
             "mode": "auto",
+            "onShortage": "partial",
             "placement": [{"cluster": name} for name in MEMBERS],
-            "workloads": [{"kind": "Deployment", "namespace": self.name, "name": "api", "replicas": 1}],
+            "workloads": [{"kind": "Deployment", "namespace": self.name, "name": "api"}],
             "probe": {"kind": "http", "port": 80, "serverName": self._host, "path": "/"},
             "dns": [{"name": self._host, "zone": "main", "ttl": "5s"}],
             "databases": [{"name": self.name, "beside": True}],

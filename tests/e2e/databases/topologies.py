@@ -156,7 +156,7 @@ class Patroni(Topology):
             }
             for at in MEMBERS
         ]
-        return {"driver": "patroni", "members": members}
+        return {"driver": "patroni", "fence": "best-effort", "members": members}
 
     def create(self, region: Region) -> None:
         name, rbac = self.member_name(region.name), "rbac.authorization.k8s.io"
