@@ -4,19 +4,26 @@
 """
 
 import os
-from contextlib import closing
+import queue
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import psycopg2
 
+IDLE = queue.SimpleQueue()
+"""Open connections, as in a pool."""
+
 
 def execute(statement: str) -> int:
     try:
-        with closing(psycopg2.connect(os.environ["DATABASE"], connect_timeout=3)) as connection:
+        try:
+            connection = IDLE.get_nowait()
+        except queue.Empty:
+            connection = psycopg2.connect(os.environ["DATABASE"], connect_timeout=3, tcp_user_timeout=5000)
             connection.autocommit = True
-            connection.cursor().execute(statement)
+        connection.cursor().execute(statement)
     except psycopg2.Error:
         return 503
+    IDLE.put(connection)
     return 200
 
 
