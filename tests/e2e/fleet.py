@@ -111,8 +111,11 @@ class Fleet:
 
         return self.wait_for(f"{for_s:.0f} s without a failed request", served)
 
-    def wait_until_calm(self) -> None:
-        """Waits until every region serves its kept connection, no page is open, and failover sees nothing wrong."""
+    def wait_until_calm(self, *, with_standbys: bool = False) -> None:
+        """Waits until every region serves its kept connection, no page is open, and failover sees nothing wrong.
+
+        `with_standbys`: the status may note that an application runs nothing in a cluster.
+        """
         began = time.time()
         addresses = {f"kept-{name}": region.ingress_address() for name, region in self.regions.items()}
 
@@ -123,8 +126,13 @@ class Fleet:
             if "firing" in {page.key: page.event for page in self.pages(0)}.values():
                 return False
             status = self.status()
+            others = [
+                one
+                for one in status["conditions"]
+                if not (with_standbys and one["sentence"].endswith("runs nothing."))
+            ]
             healthy = all(cluster["verdict"] == "HEALTHY" for cluster in status["clusters"])
-            return healthy and not status["warm_up"] and not status["conditions"]
+            return healthy and not status["warm_up"] and not others
 
         self.wait_for("a calm fleet", is_calm)
 

@@ -45,9 +45,9 @@ def tell_failover(fleet: Fleet, services: Sequence[Service]) -> None:
 
 def play_circle(fleet: Fleet, services: Sequence[Service]) -> None:
     """All these databases lose their writers' region at one moment."""
-    fleet.wait_until_calm()
+    fleet.wait_until_calm(with_standbys=True)
     together(switch_over, services)
-    fleet.wait_until_calm()
+    fleet.wait_until_calm(with_standbys=True)
     assert not [one for one in fleet.pages(services[0].writes()[0].at) if "no-writer" in one.key]
 
     fleet.regions[SECOND].kill()
@@ -66,7 +66,7 @@ def play_circle(fleet: Fleet, services: Sequence[Service]) -> None:
             *MEMBERS
         ] * 2
         assert one.topology.query(fleet.regions[FIRST], "select pg_is_in_recovery()").strip() == "t"
-    fleet.wait_until_calm()
+    fleet.wait_until_calm(with_standbys=True)
 
 
 def switch_over(service: Service) -> None:
