@@ -49,7 +49,10 @@ def play_circle(fleet: Fleet, services: Sequence[Service]) -> None:
     together(switch_over, services)
     fleet.wait_until_calm(with_standbys=True)
     assert not [one for one in fleet.pages(services[0].writes()[0].at) if "no-writer" in one.key]
+    lose_and_return(fleet, services)
 
+
+def lose_and_return(fleet: Fleet, services: Sequence[Service]) -> None:
     fleet.regions[SECOND].kill()
     lost = together(promote_as_offered, services)
     returned = time.time()
