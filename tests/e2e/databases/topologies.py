@@ -15,6 +15,12 @@ from tests.e2e.rig.waiting import until
 FIRST, SECOND = MEMBERS = ("east", "west")
 PLUGIN = "barman-cloud.cloudnative-pg.io"
 TRUST = ("host all all all trust", "host replication all all trust")
+PARAMETERS = {
+    "shared_buffers": "16MB",
+    "archive_timeout": "20s",
+    "checkpoint_timeout": "30s",  # after a start, `archive_timeout` counts only from the first checkpoint
+    "wal_retrieve_retry_interval": "12s",  # each attempt starts barman-cloud twice, and the rig has two cores
+}
 
 
 def item(api: str, kind: str, name: str, **fields: Any) -> Item:
@@ -110,7 +116,7 @@ class CloudNativePG(Topology):
         return {"name": name, **sources[self.feed]}
 
     def _spec(self, region: str) -> Item:
-        """The operator's distributed topology, with a short `archive_timeout`."""
+        """The operator's distributed topology."""
         writer, method = self.member_name(FIRST), "pg_basebackup" if self.feed == "stream" else "recovery"
         statements = ["create role copier replication login", "create table writes (number int)"]
         first = {"initdb": {"postInitSQL": [*statements, "grant all on writes to public"]}}
@@ -130,7 +136,7 @@ class CloudNativePG(Topology):
             "smartShutdownTimeout": 5,
             "postgresql": {
                 "pg_hba": list(TRUST),
-                "parameters": {"shared_buffers": "16MB", "archive_timeout": "20s"},
+                "parameters": PARAMETERS,
             },
             "bootstrap": first if region == FIRST else {method: {"source": writer}},
             "replica": {"primary": writer, "source": writer},
