@@ -4,17 +4,24 @@ from dataclasses import replace
 
 import pytest
 
+from failover.controller.decisions.override_hints import override_command
+from failover.model import api
 from failover.model.databases import Driver, Promote
 from failover.model.errors import Refused
-from failover.model.ids import ClusterName
+from failover.model.ids import ClusterName, Domain, DomainKind
 from failover.model.journal import RunState
 from failover.model.observation import Outcome
+from failover.model.plan import RunKind
+from failover.model.plan_request import PlanRequest
 from failover.model.policy import PlacementRule, Policy
 from failover.model.records import RecordSet, RecordType
 from failover.model.replication import Look
+from failover.planner.databases.surviving import lost_writers
+from failover.planner.fleet_view import view_fleet
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
 from tests.support.policies import NAME, WEB, cluster
 
+FLEET = Domain(kind=DomainKind.FLEET, name="test")
 NEIGHBOUR = ClusterName("north-2")
 PROMOTE = "failover database promote orders --to south-1 --accept-loss"
 REJOIN = "failover database rejoin orders --member north-1 --discard"
@@ -155,3 +162,21 @@ def test_applications_follow_a_secondary_that_somebody_has_detached(writer_lives
         assert (fleet.published(), fleet.named_writer(), fleet.orders.changes) == ([SOUTH], SOUTH, [])
 
     play(story, database_policy(driver=Driver.AURORA_GLOBAL))
+
+
+def test_the_override_of_a_rejoin_repeats_its_member_and_its_consent() -> None:
+    request = api.Planning(kind="rejoin", domain="orders", cluster=NORTH, accept_loss=True)
+    assert override_command(RunKind.REJOIN, request, ["busy"]) == f"{REJOIN} --override busy"
+
+
+def test_survivability_names_the_time_that_auroras_metric_needs() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        assert fleet.controller is not None
+        context = fleet.controller.context
+        view = view_fleet(
+            context.snapshot(), context.policy, PlanRequest(run_kind=RunKind.SYNC, domain=FLEET, sources=())
+        )
+        (lost,) = lost_writers(view, (NORTH,))
+        assert "automation promotes south-1 after 30 to 300 s" in lost.sentence
+
+    play(story, database_policy(driver=Driver.AURORA_GLOBAL, promote=Promote.UNFENCED, after_s=30.0))

@@ -1,19 +1,21 @@
-"""The whole circle on real nodes for the topologies that `make e2e` does not play. It has a rig of its own."""
+"""The whole circle on real nodes for the topologies that `make e2e` does not play.
+
+Each case has a rig of its own: two cores cannot run more databases beside three clusters.
+"""
 
 import pytest
 
 from tests.e2e.databases.circle import add_services, play_circle
-from tests.e2e.databases.topologies import CloudNativePG, Patroni
+from tests.e2e.databases.topologies import CloudNativePG, Patroni, Topology
 from tests.e2e.fleet import running_fleet
 
+CASES = {
+    "streaming-and-patroni": [CloudNativePG("stock", feed="stream"), Patroni("users")],
+    "built-in-barman": [CloudNativePG("ledger", feed="barman")],
+}
 
-def test_the_whole_circle_with_streaming_the_built_in_barman_and_patroni(
-    tmp_path_factory: pytest.TempPathFactory,
-) -> None:
-    topologies = [
-        CloudNativePG("stock", feed="stream"),
-        CloudNativePG("ledger", feed="barman"),
-        Patroni("users"),
-    ]
+
+@pytest.mark.parametrize("topologies", CASES.values(), ids=CASES)
+def test_the_whole_circle(tmp_path_factory: pytest.TempPathFactory, topologies: list[Topology]) -> None:
     with running_fleet(tmp_path_factory.mktemp("databases") / "rig") as fleet:
         play_circle(fleet, add_services(fleet, topologies))

@@ -369,3 +369,18 @@ async def test_a_real_api_server_stops_the_pods_with_the_generated_rights_and_st
         assert FENCED_REPLICAS not in await until(2)
     finally:
         await asyncio.gather(driver.close(), cluster.close())
+
+
+async def test_a_rolling_update_of_a_lone_instance_is_no_loss(north: StandIn, opened: Opener) -> None:
+    north.instances, driver = {}, opened("proxy")
+    assert (await driver.look(NORTH)).unsteady == ""
+    north.item["status"] |= {"currentRevision": "db-1a", "updateRevision": "db-2b"}
+    assert (await driver.look(NORTH)).unsteady == "its StatefulSet is replacing its pods"
+
+
+@pytest.mark.parametrize(("postgresql", "rewinds"), [({}, False), ({"use_pg_rewind": "on"}, True)])
+async def test_the_dynamic_configuration_says_whether_it_can_rewind(
+    north: StandIn, opened: Opener, postgresql: Fields, rewinds: bool
+) -> None:
+    north.config = {"postgresql": postgresql}
+    assert (await opened().look(NORTH)).may_rewind is rewinds
