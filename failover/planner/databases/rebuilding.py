@@ -119,7 +119,7 @@ def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) ->
     yield (
         (
             "Write Patroni's state as that of a new standby cluster. If that state is in etcd or Consul, the file stays empty: then set "
-            f"`standby_cluster` by `patronictl edit-config`, delete the key `initialize` and the volume claims, and scale it to {replicas}"
+            f"`standby_cluster` by `patronictl edit-config`, delete the keys `initialize` and `leader` and the volume claims, and scale it to {replicas}"
         ),
         f"{_kubectl(found, cluster, 'get', 'configmaps,endpoints', '--output=json')} | {jq} {shlex.quote(_standby_filter(source.host.rstrip('.'), source.port))} >{state}",
     )
@@ -137,16 +137,19 @@ def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) ->
 
 
 def _standby_filter(host: str, port: int) -> str:
-    """For jq. Patroni gives the object that holds its state the labels by which it finds its pods."""
+    """For jq. Patroni gives the objects that hold its state the labels by which it finds its pods.
+
+    An empty instance that still holds the key `leader` would write `initialize` again, and then wait for ever.
+    """
     kept = ".failover_restore_command"
     return " | ".join(
         (
             ".items[]",
-            "select(.metadata.annotations.config and .metadata.labels)",
+            "select(.metadata.labels and (.metadata.annotations | .config or .leader))",
             "select((.metadata.labels | to_entries) - ($set[0].spec.template.metadata.labels | to_entries) == [])",
-            "del(.metadata.annotations.initialize, .metadata.annotations.history)",
+            'del(.metadata.annotations["initialize", "history", "leader"])',
             (
-                f".metadata.annotations.config |= (fromjson | del(.pause) | .standby_cluster |= (. + {json.dumps({'host': host, 'port': port})} | "
+                f"(.metadata.annotations | select(.config) | .config) |= (fromjson | del(.pause) | .standby_cluster |= (. + {json.dumps({'host': host, 'port': port})} | "
                 f"if {kept} then .restore_command = {kept} | del({kept}) else . end) | tojson)"
             ),
         )
