@@ -1,6 +1,6 @@
 """Reads from pods why replicas are not ready, in the words of the scheduler, the kubelet or the API server."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -124,7 +124,7 @@ class PodsOfWorkload:
     waiting: dict[Group, tuple[int, str]] = field(default_factory=dict)
     starts_s: list[float] = field(default_factory=list)
     newest: Replica | None = None
-    nodes: set[str] = field(default_factory=set)
+    nodes: Counter[str] = field(default_factory=Counter)
     on_nodes: int = 0
     refused: int = 0
 
@@ -140,7 +140,7 @@ class PodsSeen:
 
     def _add(self, node: str, replica: Replica, found: PodsOfWorkload) -> None:
         if node:
-            found.nodes.add(node)
+            found.nodes[node] += 1
         if replica.template is None:
             return
         found.on_nodes += bool(node)
@@ -163,8 +163,8 @@ class PodsSeen:
         found = self._found.get(ref, PodsOfWorkload()).newest
         return found.template if found is not None else None
 
-    def nodes(self, ref: WorkloadRef) -> set[str]:
-        """Where its pods run, those that terminate included."""
+    def nodes(self, ref: WorkloadRef) -> Mapping[str, int]:
+        """Its pods by node, those that terminate included."""
         return self._found.get(ref, PodsOfWorkload()).nodes
 
     def placed(self, ref: WorkloadRef) -> tuple[int, int]:

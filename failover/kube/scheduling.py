@@ -1,9 +1,10 @@
 """Works out on which nodes the new replicas of a workload may run, by the rules of the scheduler.
 
-Read are node selectors, required node affinity, taints and tolerations, host ports, and required anti-affinity between
-the replicas of one workload.
+Read are node selectors, required node affinity, taints and tolerations, host ports, required anti-affinity between
+the replicas of one workload, and its topology spread constraints.
 """
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
@@ -16,6 +17,7 @@ from failover.kube.template_shapes import (
     NodeSelectorTerm,
     PodAffinityTerm,
     PodTemplate,
+    SpreadConstraint,
     TemplateSpec,
     Toleration,
 )
@@ -39,9 +41,9 @@ class NodePools:
         self._pools: dict[frozenset[str], int] = {}
 
     def scheduling(
-        self, template: PodTemplate, namespace: str, requests: Resources, running_on: Collection[str]
+        self, template: PodTemplate, namespace: str, requests: Resources, running_on: Mapping[str, int]
     ) -> Scheduling:
-        """Where new replicas of this template may run. `running_on`: the nodes that have one."""
+        """Where new replicas of this template may run. `running_on`: its replicas by node."""
         spec = template.spec
         if spec is None or not self._ready:
             return ANYWHERE
@@ -49,13 +51,16 @@ class NodePools:
         domains = _apart_by(template, spec, namespace)
         pool = None if nodes == self._open else self._pools.setdefault(nodes, len(self._pools) + 1)
         apart = min((self._left(key, nodes, requests, running_on) for key in domains), default=None)
-        if pool is None and apart is None:
+        spread = (self._spread_room(one, spec, requests, running_on) for one in _hard_spreads(template, spec))
+        at_most = min(spread, default=None)
+        if pool is None and apart is None and at_most is None:
             return ANYWHERE
-        return Scheduling(pool=pool, apart=apart, because=_because(spec, domains))
+        because = (_because(spec, domains), "topologySpreadConstraints" * (at_most is not None))
+        return Scheduling(pool=pool, apart=apart, at_most=at_most, because=", ".join(filter(None, because)))
 
     def for_new(self, template: PodTemplate, namespace: str, requests: Resources) -> Scheduling:
         """Where the replicas of a workload may run that was not there when the nodes were put into pools."""
-        found = self.scheduling(template, namespace, requests, ())
+        found = self.scheduling(template, namespace, requests, {})
         if found.pool is None or template.spec is None:
             return found
         return replace(found, pool=None, nodes=self._admitting(template.spec))
@@ -85,6 +90,27 @@ class NodePools:
                 name for name, node in self._ready.items() if _admits(name, node, spec, terms)
             )
         return self._admitted[rules]
+
+    def _spread_room(
+        self, rule: SpreadConstraint, spec: TemplateSpec, requests: Resources, running_on: Mapping[str, int]
+    ) -> int:
+        """No domain gets more than `maxSkew` above the one that fills up first. By default, a tainted node's domain counts too."""
+        counted = self._admitting(
+            TemplateSpec(
+                node_selector=None if rule.node_affinity_policy == "Ignore" else spec.node_selector,
+                affinity=None if rule.node_affinity_policy == "Ignore" else spec.affinity,
+                tolerations=spec.tolerations
+                if rule.node_taints_policy == "Honor"
+                else [Toleration(operator="Exists")],
+            )
+        )
+        admitted, pods, room = self._admitting(spec), Counter[str](), Counter[str]()
+        for name in counted:
+            if (domain := self._ready[name].labels.get(rule.topology_key)) is not None:
+                pods[domain] += running_on.get(name, 0)
+                room[domain] += places_on(self._free[name], requests) if name in admitted else 0
+        least = min(pods[one] + room[one] for one in pods) if len(pods) >= (rule.min_domains or 1) else 0
+        return sum(max(0, min(room[one], least + rule.max_skew - pods[one])) for one in pods)
 
     def _left(
         self, key: str, nodes: Collection[str], requests: Resources, running_on: Collection[str]
@@ -136,6 +162,18 @@ def _apart_by(template: PodTemplate, spec: TemplateSpec, namespace: str) -> tupl
     if any(port.host_port or spec.host_network for port in ports):
         keys.append(HOST)
     return tuple(dict.fromkeys(keys))
+
+
+def _hard_spreads(template: PodTemplate, spec: TemplateSpec) -> list[SpreadConstraint]:
+    """Those that count the workload's own pods."""
+    labels = (template.metadata.labels if template.metadata is not None else None) or {}
+    return [
+        one
+        for one in spec.topology_spread_constraints or ()
+        if one.when_unsatisfiable == "DoNotSchedule"
+        and one.label_selector is not None
+        and matches_selector(one.label_selector, labels)
+    ]
 
 
 def _names_itself(term: PodAffinityTerm, labels: Mapping[str, str], namespace: str) -> bool:

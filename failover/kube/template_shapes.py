@@ -59,6 +59,16 @@ class Toleration(Shape):
     effect: str | None = None
 
 
+class SpreadConstraint(Shape):
+    topology_key: str = ""
+    max_skew: int = 1
+    when_unsatisfiable: str = "DoNotSchedule"
+    label_selector: LabelSelector | None = None
+    min_domains: int | None = None
+    node_affinity_policy: str | None = None
+    node_taints_policy: str | None = None
+
+
 class TemplateSpec(PodSpec):
     containers: list[TemplateContainer] | None = None  # type: ignore[assignment]
     node_selector: dict[str, str] | None = None
@@ -66,6 +76,7 @@ class TemplateSpec(PodSpec):
     tolerations: list[Toleration] | None = None
     priority_class_name: str | None = None
     host_network: bool | None = None
+    topology_spread_constraints: list[SpreadConstraint] | None = None
 
 
 class TemplateMetadata(Shape):

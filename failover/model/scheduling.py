@@ -29,6 +29,8 @@ class Scheduling:
     quotas: tuple[QuotaRoom, ...] = ()
     nodes: frozenset[str] | None = later(None)
     """In place of `pool`, for a workload that does not exist yet: the names of the nodes that its rules allow."""
+    at_most: int | None = later(None)
+    """How many more its `DoNotSchedule` topology spread constraints allow on the nodes that exist; None without any."""
 
 
 ANYWHERE = Scheduling()

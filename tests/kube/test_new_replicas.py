@@ -252,3 +252,38 @@ def test_workloads_of_a_namespace_share_its_quota() -> None:
     assert free.places(seen.cluster, state.requests, other) == 1
     free.rollback(before)
     assert free.places(seen.cluster, state.requests, rules) == 4
+
+
+def spread(key: str, **more: Any) -> dict[str, Any]:
+    rule = {
+        "topologyKey": key,
+        "maxSkew": 1,
+        "whenUnsatisfiable": "DoNotSchedule",
+        "labelSelector": {"matchLabels": {"app": "web"}},
+    }
+    return {"topologySpreadConstraints": [rule | more]}
+
+
+@pytest.mark.parametrize(
+    ("spec", "fit"),
+    [
+        (spread(ZONE), 5 + 4),
+        (spread(ZONE, maxSkew=3), 7 + 4),
+        (spread(ZONE, minDomains=3), 1 + 1),
+        (spread(ZONE, whenUnsatisfiable="ScheduleAnyway"), 12),
+        (spread(ZONE, labelSelector={"matchLabels": {"app": "another"}}), 12),
+        (spread(HOSTNAME), 12),
+        (spread("disk"), 8),
+        (spread("rack"), 0),
+        ({"nodeSelector": {"disk": "ssd"}, **spread(ZONE)}, 4),
+    ],
+)
+def test_a_topology_spread_is_held_back_by_its_smallest_domain(spec: Any, fit: int) -> None:
+    assert places(spec, FAST, SLOW, OTHER) == fit
+
+
+@pytest.mark.parametrize(("policy", "fit"), [(None, 1), ("Honor", 8)])
+def test_the_zone_of_a_tainted_node_counts_unless_the_spread_honours_taints(
+    policy: str | None, fit: int
+) -> None:
+    assert places(spread(ZONE, nodeTaintsPolicy=policy), FAST, SLOW, node("b1", taint())) == fit

@@ -169,8 +169,8 @@ class FreeCapacity:
 def _count(nodes: Sequence[Resources], requests: Resources, rules: Scheduling) -> int:
     """Replicas that fit on these nodes."""
     if rules.apart is None:
-        return sum(places_on(node, requests) for node in nodes)
-    return min(rules.apart, sum(places_on(node, requests) > 0 for node in nodes))
+        return _least(sum(places_on(node, requests) for node in nodes), rules.at_most)
+    return _least(min(rules.apart, sum(places_on(node, requests) > 0 for node in nodes)), rules.at_most)
 
 
 def _least(places: int, allowed: int | None) -> int:

@@ -375,3 +375,22 @@ def test_a_loss_leaves_the_prepared_arrays_as_they_were() -> None:
 def test_what_a_command_imports_does_without_numpy() -> None:
     script = "import sys, failover.planner.placement.engine.problem; sys.exit('numpy' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", script], check=False).returncode == 0
+
+
+EMPTY = [site("a1", 90), site("b1", 60), site("c1", 6)]
+
+
+def test_most_free_divides_by_room_also_among_empty_clusters() -> None:
+    web = demand("web", 18, anywhere("a1", "b1", "c1"), strategy=Strategy.MOST_FREE)
+    placed = solve(fleet(EMPTY, [web])).placed("web")
+    shares = {"a1": 10.4, "b1": 6.9, "c1": 0.7}
+    assert all(abs(placed.get(name, 0) - share) < 1 for name, share in shares.items()), placed
+
+
+@pytest.mark.parametrize(
+    ("replicas", "placed"), [(18, {"b1": 18}), (70, {"a1": 70}), (100, {"a1": 90, "b1": 10})]
+)
+def test_pack_takes_one_cluster_where_one_holds_all(replicas: int, placed: dict[str, int]) -> None:
+    sites = [site(name, room, capacity={"cpu": 100}) for name, room in (("a1", 90), ("b1", 60), ("c1", 6))]
+    web = demand("web", replicas, anywhere("a1", "b1", "c1"), strategy=Strategy.PACK)
+    assert solve(fleet(sites, [web])).placed("web") == placed

@@ -41,11 +41,16 @@ def strategy_weights(state: State) -> Floats:
     strategy = prepared.strategy[prepared.demand]
     if (strategy == MOST_FREE).any():
         rows = np.flatnonzero(strategy == MOST_FREE)
-        weight[rows] *= np.maximum(free_share(state), LEAST_SHARE)[prepared.site[rows]]
+        unused = np.minimum(1.0, prepared.idle / np.maximum(requested_free_share(state), LEAST_SHARE))
+        room = places(state, rows) * unused[prepared.site[rows]]
+        weight[rows] *= np.maximum(_share_of_most(prepared, room, rows), LEAST_SHARE)
     if (strategy == PACK).any():
         rows = np.flatnonzero(strategy == PACK)
-        fullest = 1.0 + 100.0 * (1 - free_share(state))[prepared.site[rows]]
-        weight[rows] = np.where(weight[rows] > 0, fullest + 1e-6 * weight[rows], 0.0)
+        room, missing = places(state, rows), np.maximum(state.missing[prepared.demand[rows]], 1)
+        free = np.minimum(requested_free_share(state), prepared.idle)[prepared.site[rows]]
+        # The fullest of the sites that hold everything; if none does, the one that holds most.
+        rank = np.where(room >= missing, 200.0 - 100.0 * free, 1.0 + 98.0 * room / missing)
+        weight[rows] = np.where(weight[rows] > 0, rank + 1e-6 * weight[rows], 0.0)
     if (strategy == COST).any():
         rows = np.flatnonzero(strategy == COST)
         dear = dearness(prepared, row_costs(prepared, rows), rows)
@@ -53,8 +58,29 @@ def strategy_weights(state: State) -> Floats:
     return weight
 
 
-def free_share(state: State) -> Floats:
-    """[S]: the free share of the scarcest resource, or the idle share of the live load if that is smaller."""
+def places(state: State, rows: Ints) -> Floats:
+    """How many more replicas each row holds, by its rules and by its site's free resources."""
+    prepared = state.prepared
+    request, free = prepared.request[prepared.demand[rows]], state.free[prepared.site[rows]]
+    fit: Floats = np.where(request > 0, np.maximum(free, 0) // np.maximum(request, 1), np.inf).min(
+        axis=1, initial=np.inf
+    )
+    allowed = state.room(rows)
+    # A row that may hold the whole demand has no limit of its own.
+    limited = (allowed < state.missing[prepared.demand[rows]]) | np.isinf(fit)
+    return np.where(limited, np.minimum(allowed, fit), fit)
+
+
+def _share_of_most(prepared: Prepared, room: Floats, rows: Ints) -> Floats:
+    """Each row's room as a share of the largest of its demand."""
+    most = np.ones(len(prepared.strategy))
+    np.maximum.at(most, prepared.demand[rows], room)
+    share: Floats = room / most[prepared.demand[rows]]
+    return share
+
+
+def requested_free_share(state: State) -> Floats:
+    """[S]: the share of the scarcest resource that no replica requests."""
     prepared = state.prepared
     share = np.where(
         prepared.capacity > 0,
@@ -63,7 +89,7 @@ def free_share(state: State) -> Floats:
     )
     used = prepared.capacity.sum(axis=0) > 0
     smallest = share[:, used].min(axis=1) if used.any() else np.ones(len(share))
-    return np.clip(np.minimum(smallest, prepared.idle), 0.0, 1.0)
+    return np.clip(smallest, 0.0, 1.0)
 
 
 def row_costs(prepared: Prepared, rows: Ints) -> Floats:

@@ -19,8 +19,8 @@ HEADROOM_DEFAULT = 0.05
 class Strategy(StrEnum):
     """How a demand spreads over the sites of one group.
 
-    `balance`: by weight. `most-free`: by weight times the site's free share (by requests, or by live use where that
-    is higher). `pack`: as few sites as possible, fullest first. `cost`: cheapest first.
+    `balance`: by weight. `most-free`: by weight times the replicas that the site has room for (by requests, or by live use
+    where that is higher). `pack`: the fullest site that holds all, or else those that hold most. `cost`: cheapest first.
     """
 
     BALANCE = "balance"
