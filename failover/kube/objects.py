@@ -85,6 +85,10 @@ def workload_state(
         single_writer=ref.object_kind == "StatefulSet" or bool(spec.get("volumeClaimTemplates")),
         claims=mounted_claims(template.get("spec") or {}),
         claim_templates=bool(spec.get("volumeClaimTemplates")),
+        first_claims=tuple(
+            f"{(one.get('metadata') or {}).get('name')}-{ref.name}-{(spec.get('ordinals') or {}).get('start', 0)}"
+            for one in spec.get("volumeClaimTemplates") or ()
+        ),
         restarted_for=str(annotations.get(RESTARTED_FOR, "")),
         updated=int(status.get("updatedReplicas") or 0) if ref.can_restart and not ref.is_rollout else None,
         progress_deadline_s=float(spec.get("progressDeadlineSeconds") or PROGRESS_DEADLINE_S),

@@ -210,7 +210,7 @@ def _workload_rules(refs: list[WorkloadRef]) -> list[dict[str, Any]]:
     rules.append(_rule(scaled_objects.GROUP, [scaled_objects.PLURAL], ["get", "list", "patch"]))
     rules.append(_rule("", ["services"], ["list"]))
     rules.append(_rule("", ["events"], ["create"]))
-    if any(ref.object_kind != "StatefulSet" for ref in refs):
+    if refs:
         rules.append(_rule("", ["persistentvolumeclaims"], ["get"]))
     return rules
 

@@ -126,6 +126,10 @@ class WorkloadState:
     """None where only the counts are known."""
     claim_templates: bool = later(False)
     """It is a StatefulSet that makes a volume claim for each replica."""
+    first_claims: tuple[str, ...] = later(())
+    """The names of the claims that such a StatefulSet makes for its first replica."""
+    has_volumes: bool | None = later(None)
+    """Of a workload without replicas: whether one of its claims is bound here. None: unknown."""
     restarted_for: str = later("")
     """The annotation `RESTARTED_FOR` of its template; of a Rollout, its own."""
     sized: bool = later(True)

@@ -30,6 +30,7 @@ from failover.planner.together.groups import (
 )
 from failover.planner.together.placing import place_together
 from failover.planner.together.torn import torn_clusters, torn_sentence
+from failover.planner.volumes import clusters_with_its_data
 
 Candidates = dict[ClusterName, tuple[PlacementRule, WorkloadState]]
 
@@ -194,7 +195,8 @@ def _restarts_in(
         if name in active and name not in left and fleet.carries(name) and _may_change(fleet, name)
         if not states[name].unscalable
     ]
-    return found[:1] if single else found
+    homes = clusters_with_its_data(fleet, application, workload) if single else []
+    return [name for name in found if name in homes or not homes][: 1 if single else None]
 
 
 def _active(
@@ -277,6 +279,8 @@ def _case(
         for name, resting in short.items():
             found[name] = (replace(found[name][0], min_replicas=resting), found[name][1])
     runs_in = _writer_runs_in(fleet, application, workload) if single else []
+    homes = clusters_with_its_data(fleet, application, workload) if single and not runs_in else []
+    found = {name: one for name, one in found.items() if name in homes or not homes}
     left_behind = [name for name in runs_in if name not in item.before]
     told = (
         f"{workload.ref} has a single writer, which may still run in {name}; no second is started. "
@@ -289,7 +293,10 @@ def _case(
         loss=Loss(replicas=more, demand=kept + more, kept=kept, unknown=False),
         single=single,
         candidates=_for_writer(runs_in, found, first=group is None) if single else found,
-        notes=tuple(told),
+        notes=(
+            *told,
+            *([f"{workload.ref} starts only where its volumes are: {some(homes)}"] * bool(homes and more)),
+        ),
     )
 
 

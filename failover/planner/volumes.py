@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
 from failover.model.reasons import STARTS_EMPTY, Refusal
 from failover.planner.fleet_view import FleetView
@@ -44,6 +45,22 @@ def refusal_for_data(
         application=application.name,
         overridable=True,
     )
+
+
+def clusters_with_its_data(
+    fleet: FleetView, application: Application, workload: Workload
+) -> list[ClusterName]:
+    """The clusters that are seen to have the volumes of a single writer that runs nowhere."""
+    states = {
+        rule.cluster: state
+        for rule in workload.placement
+        if (state := fleet.state(rule.cluster, workload.ref))
+    }
+    if not stays_with_its_data(fleet, workload):
+        return []
+    found = [name for name, state in states.items() if state.has_volumes]
+    # A cluster that it was moved away from has the older data.
+    return [name for name in found if (name, application.name) not in fleet.snapshot.away] or found
 
 
 def warning_of(workload: Workload, cluster: str) -> str:

@@ -3,6 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
+import pytest
+
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import (
     ClusterObjects,
@@ -266,3 +268,14 @@ def test_a_version_proves_itself_where_it_is_already_unless_that_cluster_cannot_
     assert first_waits_for() == {"north"}
     world.judge("north", VerdictKind.DOWN)
     assert first_waits_for() == {"east"}
+
+
+@pytest.mark.parametrize("written", [1, None])
+@pytest.mark.parametrize("home", THREE)
+def test_a_stopped_single_writer_starts_where_its_volumes_are(home: str, written: int | None) -> None:
+    world = everywhere(0, 0, 0)
+    for name in THREE:
+        stopped = replace(state(ref(), 0), single_writer=True, claims=("data",), has_volumes=name == home)
+        world.hold(name, stopped)
+    world.releases = [release(written)]
+    assert [(step.cluster, step.after) for step in deploy(world).scales] == [(home, 1)]
