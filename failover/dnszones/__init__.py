@@ -29,7 +29,7 @@ def open_zones(
     """An adapter for every zone of the policy. Nothing is sent and no key is read until the first use.
 
     `already`: open adapters. One whose zone has not changed is used again. `store`: where switches keep their
-    resting states; without it they can only be read, with those in `documents`.
+    resting states, and Route 53 its health checks; without it switches can only be read, with those in `documents`.
     Raises LocalFault for an unknown provider.
     """
     zones: dict[ZoneName, DNSZone] = {}
@@ -40,8 +40,7 @@ def open_zones(
         else:
             adapter = open_zone(zone, mono=lambda: clock.now().mono)
         adapter.follow(policy)
-        if isinstance(adapter, SwitchZone):
-            adapter.memory.store, adapter.memory.documents = store, documents
+        adapter.use_store(store, documents)
         zones[zone.name] = adapter
     return zones
 

@@ -9,12 +9,13 @@ from failover.dnszones.neighbours import Around
 from failover.dnszones.readback.delegated_servers import DelegatedServers, Published
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
+from failover.dnszones.switches.memory import Documents
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import Conflict, Rejected, TargetError, Unavailable
 from failover.model.members import Fallback
 from failover.model.permit import Permit
 from failover.model.policy import Policy
-from failover.model.ports import DNSZone
+from failover.model.ports import DNSZone, Store
 from failover.model.records import (
     CAPABILITIES,
     SWITCHES,
@@ -45,6 +46,9 @@ class ZoneAdapter(DNSZone, ABC):
     def capabilities(self) -> ZoneCapabilities:
         """The provider's documented abilities and limits."""
         return CAPABILITIES[self.entry.provider]
+
+    def use_store(self, store: Store | None, documents: Documents) -> None:
+        """Gives it the store, or for a command that only looks the store's documents."""
 
     def follow(self, policy: Policy) -> None:
         """Follow a new policy: the other providers that serve this zone, and the clusters."""

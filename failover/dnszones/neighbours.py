@@ -32,6 +32,10 @@ _HERITAGE = re.compile(r"heritage=([\w.-]+)")
 _DETAIL = re.compile(r"/(owner|resource)=([^,\"\s]+)")
 _TYPE_FIRST = re.compile(r"^(a|aaaa|cname)-")
 _DOTTED_PREFIX = re.compile(r"^_|(^|[-_])(a|aaaa|cname)-?$|dns|txt|owner|registry|prefix")
+_SUFFIX = re.compile(
+    r"[-_]?(a|aaaa|cname)?[-_]?(txt|dns|edns|external-?dns|extdns|owner|registry|suffix)[\w-]*$"
+)
+"""The usual values of `--txt-suffix`, which follows the first label."""
 OCTODNS = "*octodns*"
 OCTODNS_LABEL = "_owner"
 
@@ -123,7 +127,7 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
 
 
 def owner_sentences(names: Collection[str], records: Records, create_only: Collection[str]) -> dict[str, str]:
-    """By name, why another tool would change it back. Its mark is a TXT record at the name, or at the name with a prefix."""
+    """By name, why another tool would change it back. Its mark is a TXT record at the name, or at the name with a prefix or suffix."""
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     found: dict[str, str] = {}
     for (mark, kind), values in sorted(records.items()):
@@ -158,6 +162,15 @@ def _marked(mark: str, held: Collection[str]) -> str:
         return mark.split(".", 2)[2].replace("_wildcard.", WILDCARD)
     first, _, rest = mark.partition(".")
     if found := next((mark[at:] for at in range(len(first)) if mark[at:] in held), ""):
+        return found
+    bare = _TYPE_FIRST.sub("", first)
+    suffixed = (
+        f"{label[:end]}.{rest}"
+        for label in (first, bare)
+        for end in range(len(label) - 1, 0, -1)
+        if _SUFFIX.match(label, end)
+    )
+    if found := next((name for name in suffixed if name in held), ""):
         return found
     typed = _TYPE_FIRST.sub("", rest)
     if typed != rest and typed in held:

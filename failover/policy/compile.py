@@ -67,6 +67,8 @@ from failover.policy.marked import Marked
 from failover.policy.placing import assumed_of, inherited, placed_of, window_of, workloads_of
 from failover.policy.zone_document import NameServerDocument
 
+AZURE_TIMEOUT_S = 10.0
+"""Recorded writes at Azure's API took up to 4.4 s."""
 FAST = Timing(profile=Profile.FAST, interval_s=1.0, timeout_s=1.0, confirm_s=2.0)
 DEFAULT_SURVIVABILITY_CHECK = Schedule(
     name=ScheduleName("survivability"), cron="*/30 * * * *", job=JobKind.SURVIVABILITY, jitter_s=0.0
@@ -295,7 +297,9 @@ def _zone(item: Parsed, apexes: Counter[str]) -> Zone:
         authoritative=tuple(_name_server(one) for one in spec.authoritative),
         tsig_key_file=path_of(item, spec.tsig_key_file),
         adopt=spec.adopt,
-        timeout_s=spec.timeout,
+        timeout_s=spec.timeout
+        if "timeout" in spec.model_fields_set or not spec.subscription
+        else AZURE_TIMEOUT_S,
         hosted_zone=spec.hosted_zone
         or spec.managed_zone
         or spec.zone_id

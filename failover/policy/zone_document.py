@@ -109,7 +109,9 @@ class ZoneSpec(Document):
         description="`route53`: keep a Route 53 health check beside each weighted record, so that it stops answering with a "
         "dead endpoint while the API is away. See `failover dns prepare`.",
     )
-    timeout: Duration = Field(3.0, description="Time limit of one request, 100ms to 30s.")
+    timeout: Duration = Field(
+        3.0, description="Time limit of one request, 100ms to 30s. At Azure the default is 10s."
+    )
     patience: Duration | None = Field(
         None,
         description="A run goes on without a provider that has not answered for this time, 30s to 1h. Default: 10m, or 2m "

@@ -233,6 +233,27 @@ async def test_balancers_are_listed_rarely(world: VendorWorld, balancers: Any, p
 
 
 @cloudflare
+@pytest.mark.parametrize("by", ["zone", "record", "target"])
+async def test_a_flattened_cname_is_read_back_at_the_api(world: VendorWorld, by: str) -> None:
+    world.fake.flattens_all, own = (
+        by == "zone",
+        {"settings": {"flatten_cname": True}} if by == "record" else {},
+    )
+    world.fake.put({"name": "west", "type": "A", "content": WEST, "proxied": by == "target"})
+    world.fake.put({"name": "www", "type": "CNAME", "content": "east.example.net", **own})
+    wanted = record("www", "west.example.test.", kind=RecordType.CNAME, ttl=300)
+    await move(world, wanted)
+    answers = await world.open().verify([wanted])
+    assert (answers[-1].server, [one.matches for one in answers]) == (PROXIED, [True] * len(answers))
+
+
+@cloudflare
+async def test_a_partial_zone_is_refused_by_name(world: VendorWorld) -> None:
+    world.fake.partial = True
+    assert "partial (CNAME setup) zone" in str(await world.open().check([]))
+
+
+@cloudflare
 async def test_a_cname_keeps_its_record_and_hints_follow_the_addresses(world: VendorWorld) -> None:
     world.fake.put({"name": "www", "type": "CNAME", "content": "east.example.net", "comment": "ours"})
     (number,) = world.fake.records

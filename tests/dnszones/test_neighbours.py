@@ -33,6 +33,9 @@ EXTERNAL_DNS = '"heritage=external-dns,external-dns/owner=blue,external-dns/reso
         ({("a-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "the TXT record a-shop.example.test."),
         ({("k8s.cname-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
         ({("k8s-cname-shop.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
+        ({("shop-txt.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
+        ({("a-shop-externaldns.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
+        ({("a-shop-staging.example.test.", "TXT"): (EXTERNAL_DNS,)}, None, ""),
         ({("_owner.a.shop.example.test.", "TXT"): ('"*octodns*"',)}, True, "belongs to octoDNS"),
         ({("shop.example.test.", "TXT"): ('"v=spf1 -all"',)}, None, ""),
         (

@@ -73,6 +73,14 @@ def test_the_chart_holds_no_secret_and_blocks_no_drain() -> None:
     assert found["PrometheusRule"]["spec"] == yaml.safe_load((CHART / "files/rules.yaml").read_text())
 
 
+@pytest.mark.usefixtures("renderers")
+@pytest.mark.parametrize("annotations", [{}, {"azure.workload.identity/client-id": "an-identity"}])
+def test_pods_with_an_azure_identity_get_the_label_that_it_needs(annotations: dict[str, str]) -> None:
+    found = yaml.safe_load_all(rendered({"serviceAccount": {"annotations": annotations}}))
+    (pods,) = [one["spec"]["template"] for one in found if one and one["kind"] == "StatefulSet"]
+    assert pods["metadata"]["labels"].get("azure.workload.identity/use") == ("true" if annotations else None)
+
+
 @pytest.mark.usefixtures("image_tier")
 def test_the_units_pass_systemd(tmp_path: Path) -> None:
     for unit in SYSTEMD.iterdir():

@@ -82,16 +82,17 @@ def test_a_mistake_in_the_output_names_its_template_and_object(tmp_path: Path) -
         ("Chart.yaml", CHART + "dependencies: [{name: db, version: 1.0.0}]\n", "lacks the dependencies db, and rendering uses no network: run `helm dependency build "),
         ("templates/a.yaml", '{{ required "host is required" .Values.host }}', "store/templates/a.yaml:1:3): host is required"),
         ("templates/a.yaml", '{{ fail (printf "%s is too weak" .Values.db.password) }}', "… is too weak"),
+        ("templates/a.yaml", '{{ fail (printf "%s is no licence" .Values.seed) }}', "… is no licence"),
         ("templates/a.yaml", "{{ .Values.db.password }}", "store/templates/a.yaml"),
         ("values.schema.json", '{"properties": {"db": {"properties": {"password": {"pattern": "^x"}}}}}', "/db/password"),
     ],
-    ids=["dependency", "required", "fail", "no object", "schema"],
+    ids=["dependency", "required", "fail", "fail with any key", "no object", "schema"],
 )  # fmt: skip
 def test_a_failure_of_helm_is_told_without_secrets(
     tmp_path: Path, file: str, text: str, sentence: str
 ) -> None:
     chart_at(tmp_path, "  values: [prod.yaml]\n")
-    write(tmp_path, "web/prod.yaml", "db: {password: swordfish}\n")
+    write(tmp_path, "web/prod.yaml", "db: {password: swordfish}\nseed: swordfight\n")
     write(tmp_path, f"web/{file}", text)
     (problem,) = told(tmp_path, load_rendered(tmp_path))
     assert problem.startswith("web/Chart.yaml: ")

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from failover.controller.live_check import check_zone
-from failover.dnszones import open_zone
+from failover.dnszones import open_zone, open_zones
 from failover.dnszones.route53.zone import Route53Zone
+from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.model.ids import Domain, DomainKind
 from failover.model.inventory import RightProblem
 from failover.model.policy import Policy
@@ -133,6 +134,25 @@ async def test_latency_members_need_the_check_that_always_fails(route53: Route53
     policy = steering(route53.zone, "north", "south")
     await assert_refused(policy, "`failover dns prepare example-test` creates it", prepared=False)
     assert (await looked_at(policy))[0] == []
+
+
+async def test_a_controller_that_starts_without_the_list_of_checks_finds_ours_in_the_store(
+    route53: Route53World,
+) -> None:
+    route53.fake.put(alias("north", Region="eu-west-1"), alias("south", Region="us-east-1"))
+    policy, store = steering(route53.zone, "north", "south"), TwinStore(StoreDisk(), LoopClock())
+
+    async def obstacle(with_store: TwinStore | None) -> str:
+        (zone,) = open_zones(policy, LoopClock(), store=with_store).values()
+        try:
+            return (await zone.read([(NAME, RecordType.STEERED)], ())).record_sets[0].unwritable
+        finally:
+            await zone.close()
+
+    await looked_at(policy)
+    assert await obstacle(store) == ""
+    route53.fake.faults.checks_denied = True
+    assert (await obstacle(store), "cannot be listed" in await obstacle(None)) == ("", True)
 
 
 async def test_routing_by_geography_is_refused_at_cloud_dns(clouddns: CloudDNSWorld) -> None:

@@ -1,17 +1,21 @@
 """What each vendor has of its own."""
 
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
-from failover.lab.providers.arc import REGIONS
+from failover.lab.providers.arc import KEY, REGIONS
 from failover.lab.providers.cloudflare_lb import MAPS, id_of
 from failover.lab.providers.switches import Place
-from failover.model.errors import Conflict, OutcomeUnknown, Rejected, Throttled, Unavailable
+from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Throttled, Unavailable
+from tests.dnszones.test_token_services import TokenService, refusal, role_profile, service
 from tests.support.zone_folder import SHOP, STEERED
 
 from .conftest import Rig, only
+
+__all__ = ["service"]
 
 NORTH, SOUTH, WEST, PAGE = map(id_of, ("north-1", "south-1", "west-1", "page"))
 
@@ -126,6 +130,36 @@ async def test_any_endpoint_switches_on_and_off_in_one_call(rig: Rig) -> None:
     rig.fake.unavailable = set(REGIONS)
     with pytest.raises(Unavailable):
         await rig.read()
+
+
+@only("arc")
+async def test_a_replaced_key_file_is_read_without_a_restart(rig: Rig) -> None:
+    file = Path(rig.zone.entry.credentials_file)
+    good = file.read_text()
+    file.write_text(good.replace(KEY, "AKIAGONE"))
+    with pytest.raises(LocalFault):
+        await rig.read()
+    file.write_text(good)
+    assert (await rig.read()).members
+
+
+@only("arc")
+async def test_a_role_comes_from_sts_in_each_endpoints_region(rig: Rig, service: TokenService) -> None:
+    file = Path(rig.zone.entry.credentials_file)
+    file.write_text(Path(role_profile(file.parent)).read_text())
+    service.answers = [refusal(503, "ServiceUnavailable")]
+    with pytest.raises(Unavailable):
+        await rig.read()
+    assert {one.split("/")[2] for one in service.signatures} == set(REGIONS)
+
+
+@only("traffic-manager")
+async def test_azure_gets_ten_seconds_for_a_request_unless_the_policy_says_otherwise(rig: Rig) -> None:
+    file = rig.folder.policies / "dns.yaml"
+    file.write_text(file.read_text().replace("timeout: 10s", "timeout: 3s"))
+    assert rig.policy.zones[0].timeout_s == 3.0
+    file.write_text(file.read_text().replace("timeout: 3s", ""))
+    assert rig.policy.zones[0].timeout_s == 10.0
 
 
 @only("arc")

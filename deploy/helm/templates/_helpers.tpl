@@ -32,6 +32,9 @@ https://{{ include "failover.alias" . }}:{{ .peerPort }},https://{{ include "fai
 metadata:
   labels:
     {{- include "failover.labels" . | nindent 4 }}
+    {{- if and (hasKey (default dict $values.serviceAccount.annotations) "azure.workload.identity/client-id") (not (hasKey (default dict $values.podLabels) "azure.workload.identity/use")) }}
+    azure.workload.identity/use: "true"
+    {{- end }}
     {{- with $values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
   annotations: {{ toJson $values.podAnnotations }}
 spec:

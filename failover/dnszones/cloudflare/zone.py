@@ -1,6 +1,7 @@
 """Zones at Cloudflare. One batch, which is one transaction, holds a change and its fence."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -17,7 +18,7 @@ from failover.dnszones.wire.names import absolute_name, canonical_record_set
 from failover.model.errors import Conflict, LocalFault, NotFound, Rejected, TargetError, Unavailable
 from failover.model.inventory import RightProblem
 from failover.model.malformed import why_malformed
-from failover.model.records import PROXIED, WIRE_TYPES, RecordSet, ServerAnswer, ZoneChange
+from failover.model.records import PROXIED, WIRE_TYPES, RecordSet, RecordType, ServerAnswer, ZoneChange
 from failover.model.text import without_name
 from failover.model.zones import Zone
 
@@ -47,6 +48,8 @@ class CloudflareZone(RereadingZone):
         super().__init__(zone, mono=mono)
         self._client = CloudflareClient(zone, last_check=self._last_check)
         self._proxied: dict[str, bool] = {}
+        self._flattened: set[str] = set()
+        self._flattens_all, self._settings_due = False, NEVER
         self._balanced: set[str] = set()
         self._balancers_due, self._balancers_unknown = NEVER, ""
 
@@ -118,6 +121,10 @@ class CloudflareZone(RereadingZone):
         # One proxied record makes Cloudflare proxy all addresses of its name.
         proxied = {name for (name, _), held in groups.items() if any(one.get("proxied") for one in held)}
         self._proxied |= {name: name in proxied for name, _ in groups}
+        self._flattened -= {name for name, _ in groups}
+        self._flattened |= {
+            name for (name, _), held in groups.items() if (held[0].get("settings") or {}).get("flatten_cname")
+        }
         found = {
             (name, kind): Rows(
                 name=name,
@@ -151,13 +158,14 @@ class CloudflareZone(RereadingZone):
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """The name servers show the records that are not proxied, and the API shows the others."""
         wanted = [canonical_record_set(one) for one in record_sets if not one.unwritable]
-        unsure = [one for one in wanted if self._proxied.get(one.name, True)]
         try:
+            await self._learn_flattening(wanted)
+            unsure = [one for one in wanted if self._proxied.get(one.name, True) or self._is_hidden(one)]
             found = {one.key: one.values for one in await self._read_again(unsure)} if unsure else {}
         except TargetError as error:  # unknown counts as wrong: no name server can tell
             detail = f"the records are unknown: {error}"
             return (ServerAnswer(server=PROXIED, answered=True, matches=False, detail=detail),)
-        hidden = [one for one in unsure if self._proxied.get(one.name)]
+        hidden = [one for one in unsure if self._is_hidden(one)]
         answers = await super().verify([one for one in wanted if one not in hidden])
         wrong = "; ".join(
             f"{one.label} has {'a load balancer' if one.name in self._balanced else 'other records'}"
@@ -167,16 +175,48 @@ class CloudflareZone(RereadingZone):
         api = ServerAnswer(server=PROXIED, answered=True, matches=not wrong, detail=wrong)
         return (*answers, api) if hidden else answers
 
+    def _is_hidden(self, held: RecordSet) -> bool:
+        """Whether name servers answer with other records: it is proxied, or a CNAME that Cloudflare flattens into addresses."""
+        flattened = (
+            self._flattens_all or held.name in self._flattened or any(map(self._proxied.get, held.values))
+        )
+        return bool(self._proxied.get(held.name)) or (held.record_type is RecordType.CNAME and flattened)
+
+    async def _learn_flattening(self, wanted: Sequence[RecordSet]) -> None:
+        """A CNAME is flattened by a setting of its record or of the zone, or because its target is proxied. Raises TargetError."""
+        aliases = [one for one in wanted if one.record_type is RecordType.CNAME]
+        inside = {
+            value for one in aliases for value in one.values if absolute_name(value).is_subdomain(self._apex)
+        }
+        for name in sorted({*inside, *(one.name for one in aliases)} - self._proxied.keys()):
+            self._grouped(await self._list(name, urgent=True), {name})
+            self._proxied.setdefault(name, False)
+        if aliases and self._mono() >= self._settings_due:
+            self._settings_due = self._mono() + BALANCERS_DENIED_S
+            with suppress(TargetError, *MALFORMED):  # the right to read the settings is optional
+                self._flattens_all = bool(
+                    (await self._call(self._settings, urgent=True))["result"]["flatten_all_cnames"]
+                )
+
+    def _settings(self) -> Mapping[str, Any]:
+        return self._client.ask(
+            lambda sdk: sdk.dns.settings.zone.with_raw_response.get(zone_id=self.entry.hosted_zone)
+        )
+
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """Resolvers never see the origin of a proxied name."""
-        seen = [one for one in record_sets if not self._proxied.get(one.name)]
+        seen = [one for one in record_sets if not self._is_hidden(one)]
         return await super().ask_resolvers(seen) if seen else ()
 
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
         answer = self._client.ask(lambda sdk: sdk.zones.with_raw_response.get(zone_id=self.entry.hosted_zone))
         try:
             zone = answer["result"]
-            apex, servers, status = absolute_name(zone["name"]), tuple(zone["name_servers"]), zone["status"]
+            apex, servers, status = (
+                absolute_name(zone["name"]),
+                tuple(zone.get("name_servers") or ()),
+                zone["status"],
+            )
         except MALFORMED as error:
             raise self._unreadable(why_malformed(error)) from None
         if apex != self._apex:
@@ -184,6 +224,11 @@ class CloudflareZone(RereadingZone):
                 f"{self.where}: the zone {self.entry.hosted_zone} is {apex}, not {self._apex}",
                 target=self.name,
             )
+        if not servers:
+            sentence = "is a partial (CNAME setup) zone, so Cloudflare is not its name server: publish the name at its authoritative provider"
+            if zone.get("type") != "partial":
+                raise self._unreadable("it has no name servers")
+            raise Rejected(f"{self.where}: {sentence}", target=self.name)
         rights = zone.get("permissions") or ()
         said = [] if status == "active" else [f"is {status} at Cloudflare, not active"]
         if rights and "#dns_records:edit" not in rights:

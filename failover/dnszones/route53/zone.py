@@ -4,7 +4,7 @@ A change deletes the old records exactly and creates the new ones. It never uses
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_wide_records
@@ -29,13 +29,16 @@ from failover.dnszones.route53.health_checks import (
 from failover.dnszones.route53.health_checks import PAGES_MAX as CHECK_PAGES_MAX
 from failover.dnszones.route53.records import identifier_of, name_of, records_of, switched_item
 from failover.dnszones.route53.scratch_records import latency_items
+from failover.dnszones.route53.stored_checks import StoredChecks
 from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.switches.memory import Documents
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
 from failover.model.errors import LocalFault, Rejected, TargetError, Throttled, Unavailable
 from failover.model.malformed import why_malformed
 from failover.model.members import Routing
 from failover.model.policy import ClusterEntry, Policy
+from failover.model.ports import Store
 from failover.model.records import Quota, RecordSet, RecordType, ZoneChange
 
 ELEMENTS_MAX = 1_000
@@ -65,6 +68,13 @@ class Route53Zone(ProviderZone):
     _checks_due_at = NEVER
     _checks_error = ""
     """Why health checks could not be listed the last time; "" if they could."""
+
+    @cached_property
+    def stored_checks(self) -> StoredChecks:
+        return StoredChecks(self.entry)
+
+    def use_store(self, store: Store | None, documents: Documents) -> None:
+        self.stored_checks.store = store
 
     def follow(self, policy: Policy) -> None:
         """Also follow the endpoints whose weighted records get a health check."""
@@ -184,15 +194,19 @@ class Route53Zone(ProviderZone):
             return
         known = self._checks_read
         missing = (by_check and not known.off) or any(one.check not in ("", *known.every) for one in records)
-        if missing and not (self._checks_error and known.every):
+        if missing and not (self._checks_error and (known.every or known.off)):
             self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_AGAIN_S)
         elif urgent and any(
             one.check in known.failing for one in records
         ):  # the resting one may have been deleted
             self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_WHILE_OFF_S)
         await self._read_checks(urgent=urgent)
-        never = self._checks_read_at == NEVER
-        self._checks_read = Checks(unknown=self._checks_error) if never else self._checks.for_steering()
+        if self._checks_read_at == NEVER:
+            self._checks_read = await self.stored_checks.recall(Checks(unknown=self._checks_error))
+        else:
+            self._checks_read = self._checks.for_steering()
+            if by_check:
+                await self.stored_checks.keep(self._checks_read)
 
     def _check_of(self, value: str, held: str) -> str:
         """The id of the health check for a value's record, or "". `held`: the one that it has.

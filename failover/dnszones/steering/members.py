@@ -193,8 +193,8 @@ def _of_routing(records: Sequence[RoutingRecord], checks: Checks) -> Iterator[st
             )
         elif record.check in checks.controls:
             yield (
-                f"member {record.identifier} follows a routing control of ARC, which failover does not switch: give the members "
-                "ordinary health checks, or leave the name to ARC and take it out of the policy"
+                f"member {record.identifier} follows a routing control of ARC: steer the name in a DNSZone with `provider: arc`, "
+                "or give the members ordinary health checks"
             )
     if len({record.routing for record in records}) > 1:
         yield "its A and AAAA records are routed differently: route both alike"

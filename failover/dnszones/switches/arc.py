@@ -11,8 +11,8 @@ from typing import Any, TypeVar
 from failover.dnszones.http.last_check import CONNECT_MAX_S
 from failover.dnszones.http.sdk_errors import error_without_answer
 from failover.dnszones.route53.aws_errors import NO_CREDENTIALS, NOT_SENT, known_errors, translate
-from failover.dnszones.route53.client import HOME, open_account
-from failover.dnszones.route53.sts import StsFailed, use_regional_sts
+from failover.dnszones.route53.client import open_account
+from failover.dnszones.route53.sts import StsFailed, use_sts_in
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S
 from failover.dnszones.switches.port import ANY_NAME, Board, Position, Remembered, Switches
 from failover.model.errors import (
@@ -134,13 +134,17 @@ class RoutingControls(Switches):
         try:
             return call(self._client(region))
         except known_errors() as error:
-            raise self._translated(error, f"ARC in {region}", changes=changes) from None
+            ours = self._translated(error, f"ARC in {region}", changes=changes)
+        if isinstance(ours, LocalFault):
+            self._clients.clear()  # The next call reads the credentials anew.
+        raise ours
 
     def _client(self, region: str) -> Any:
+        """A role's credentials come from STS in the endpoint's own region, so no endpoint depends on another region."""
         import botocore.config
 
         with self._opening:
-            if not self._clients:
+            if (client := self._clients.get(region)) is None:
                 entry = self._entry
                 config = botocore.config.Config(
                     connect_timeout=min(entry.timeout_s, CONNECT_MAX_S),
@@ -148,19 +152,15 @@ class RoutingControls(Switches):
                     retries={"total_max_attempts": 1, "mode": "standard"},
                 )
                 session, account = open_account(entry.credentials_file, entry.profile, config)
-                elsewhere = next((one for one in self._regions if one != HOME), HOME)
-                use_regional_sts(session, session.get_config_variable("region") or elsewhere)
-                clients = {
-                    one: account.client(
-                        "route53-recovery-cluster", region_name=one, endpoint_url=url, config=config
-                    )
-                    for one, url in entry.cluster_endpoints
-                }
-                for client in clients.values():
-                    event = "before-send.route53-recovery-cluster.UpdateRoutingControlStates"
-                    client.meta.events.register(event, lambda **_: self._before_change())
-                self._clients = clients
-            return self._clients[region]
+                use_sts_in(session, region)
+                url = dict(entry.cluster_endpoints)[region]
+                client = account.client(
+                    "route53-recovery-cluster", region_name=region, endpoint_url=url, config=config
+                )
+                event = "before-send.route53-recovery-cluster.UpdateRoutingControlStates"
+                client.meta.events.register(event, lambda **_: self._before_change())
+                self._clients[region] = client
+            return client
 
     def _translated(self, error: Exception, api: str, *, changes: bool) -> TargetError:
         where, target, name = self._where, self._entry.name, type(error).__name__

@@ -28,7 +28,7 @@ from failover.dnszones.switches.members import (
     with_cluster_names,
     with_standbys_in_turn,
 )
-from failover.dnszones.switches.memory import Memory, StoredMemory
+from failover.dnszones.switches.memory import Documents, Memory, StoredMemory
 from failover.dnszones.switches.port import ANY_NAME, Board, Remembered, Switches
 from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, TargetError, Unavailable
 from failover.model.ids import ApplicationName
@@ -37,6 +37,7 @@ from failover.model.malformed import why_malformed
 from failover.model.members import Fallback
 from failover.model.permit import Permit
 from failover.model.policy import Policy
+from failover.model.ports import Store
 from failover.model.records import (
     FenceRecord,
     Quota,
@@ -71,6 +72,9 @@ class SwitchZone(ZoneAdapter):
         self._writing = asyncio.Lock()
         self._steerings: dict[str, Steering] = {}
         self._others = Steering(zone=zone.name)
+
+    def use_store(self, store: Store | None, documents: Documents) -> None:
+        self.memory.store, self.memory.documents = store, documents
 
     def follow(self, policy: Policy) -> None:
         """Also follow its steered names."""

@@ -38,6 +38,7 @@ class CloudflareFake(TokenZone):
     * `edge`: the address that proxied names are answered with. It is on loopback, because vantages connect to it.
       With "" they get their origins: the lab has no proxy. Those answers last a second, as a proxy follows a change at once.
     * `balancers`: whether each load balancer is enabled, by its name. None: the token may not list them.
+    * `partial`: it is a zone with a CNAME setup. `flattens_all`: the zone's setting `flatten_all_cnames`.
     * `gone`: (status, code, message) for an id that does not exist.
     * `locked_out_s`: how long all requests are refused after one too many.
     * `ttl_min`: the shortest TTL besides "Auto", in seconds.
@@ -49,6 +50,7 @@ class CloudflareFake(TokenZone):
         super().__init__(apex, **options)
         self.records: dict[str, Record] = {}
         self.balancers: dict[str, bool] | None = {}
+        self.partial = self.flattens_all = False
         self.gone = (404, 81044, "Record does not exist.")
         self.edge, self.locked_out_s, self._locked_until = "127.0.0.250", LOCKED_OUT_S, 0.0
 
@@ -91,6 +93,9 @@ class CloudflareFake(TokenZone):
         for one in self.records.values():
             if one["name"] not in proxied or one["type"] not in PROXIABLE:
                 groups.setdefault((one["name"] + ".", one["type"]), []).append(one)
+        for key, (one, *_) in [pair for pair in groups.items() if pair[0][1] == "CNAME" and self.edge]:
+            if self.flattens_all or one.get("settings", {}).get("flatten_cname") or one["content"] in proxied:
+                proxied.add(groups.pop(key)[0]["name"])
         groups |= {(name + ".", "A"): [{"ttl": 1, "content": self.edge}] for name in proxied}
         self.name_servers.publish(
             {
@@ -139,7 +144,11 @@ class CloudflareFake(TokenZone):
                 ]
                 servers = [one.rstrip(".") for one in self.name_servers.names]
                 told = {"name": self.apex, "status": "active", "name_servers": servers, "permissions": rights}
+                if self.partial:
+                    told = {"name": self.apex, "status": "active", "type": "partial"}
                 return answers.result({"id": CLOUDFLARE_ZONE, **told})
+            case "GET", ["zones", _, "dns_settings"]:
+                return answers.result({"flatten_all_cnames": self.flattens_all})
             case "GET", ["zones", _, "dns_records"]:
                 return self._list(request.query)
             case "GET", ["zones", _, "load_balancers"]:

@@ -16,6 +16,8 @@ _SECRET_KEY = re.compile(
 _NOISE = re.compile(
     r"(?i)\s*(#\s*warning|warning:|level=(warn|info)|use --debug|\S+\.go:\d+: (warning|\[debug\]))"
 )
+_OWN_MESSAGE = re.compile(r"execution error at \([^)]*\): ")
+"""Helm's words before the message of `fail` or `required`."""
 _WAY_THERE = re.compile(r"(?s)^.*recursed accumulation of path ('[^']*'): ")
 """Kustomize names every base on the way to the one that fails."""
 _QUOTING = (
@@ -38,12 +40,15 @@ _QUOTING = (
 
 
 def fit_to_show(complaint: str, files: Sequence[Path]) -> str:
-    """`files`: those that were rendered. Values that stand in them under a key such as `password` are hidden."""
+    """`files`: those that were rendered. Values that stand in them under a key such as `password` are hidden.
+
+    A chart's own message may quote a secret under any key, so there every value is hidden.
+    """
     text = "\n".join(line for line in complaint.splitlines() if not _NOISE.match(line))
-    for value in sorted(
-        {value for path in files for value in _secrets_of(path) if value in text}, key=len, reverse=True
-    ):
-        text = re.sub(rf"(?<![\w/.-]){re.escape(value)}(?![\w/-])", HIDDEN, text)
+    if own := _OWN_MESSAGE.search(text):
+        values = [path for path in files if path.name != "Chart.yaml"]
+        text = text[: own.end()] + _hidden(text[own.end() :], values, every=True)
+    text = _hidden(text, files, every=False)
     text = _WAY_THERE.sub(r"in \1: ", text).replace("accumulating resources: accumulation err='", "")
     for pattern, instead in _QUOTING:
         text = pattern.sub(instead, text)
@@ -55,7 +60,14 @@ def fit_to_show(complaint: str, files: Sequence[Path]) -> str:
     )
 
 
-def _secrets_of(path: Path) -> Iterator[str]:
+def _hidden(text: str, files: Sequence[Path], *, every: bool) -> str:
+    values = {value for path in files for value in _secrets_of(path, every=every) if value in text}
+    for value in sorted(values, key=len, reverse=True):
+        text = re.sub(rf"(?<![\w/.-]){re.escape(value)}(?![\w/-])", HIDDEN, text)
+    return text
+
+
+def _secrets_of(path: Path, *, every: bool) -> Iterator[str]:
     environment = "env" in path.name.lower() or path.suffix == ".properties"
     if "templates" in path.parts[-4:] or not (environment or path.suffix.lower() in SUFFIXES):
         return
@@ -65,7 +77,7 @@ def _secrets_of(path: Path) -> Iterator[str]:
         return
     if path.suffix.lower() in SUFFIXES:
         found = [
-            value for marked in read_documents("", text)[0] for value in _below(marked.data, secret=False)
+            value for marked in read_documents("", text)[0] for value in _below(marked.data, secret=every)
         ]
     else:
         found = text.splitlines()
