@@ -169,7 +169,14 @@ def _starving(
 def _unnamed(fleet: FleetView, application: Application, steps: tuple[Step, ...]) -> tuple[str, ...]:
     """The warning for a move that changes no DNS name."""
     moves = bool(steps) and fleet.request.run_kind is not RunKind.PREPARATION
-    return (moved_by_others(application.name),) if moves and not application.dns else ()
+    if not moves or application.dns:
+        return ()
+    if fleet.request.run_kind is not RunKind.DRAIN:
+        return (moved_by_others(application.name),)
+    first = f"take {', '.join(sorted(fleet.sources))} out of its load balancer"
+    return (
+        f"this drain moves no clients of {application.name}, which has no `dns`. If it has any, first {first}",
+    )
 
 
 def _writers_kept(fleet: FleetView, moves: Iterable[Move]) -> list[str]:

@@ -1,5 +1,7 @@
 """A region is DOWN: what it ran runs elsewhere, and clients follow."""
 
+from dataclasses import replace
+
 import pytest
 
 from failover.model.inventory import Demand
@@ -354,3 +356,11 @@ def test_what_somebody_edits_after_an_evacuation_is_no_part_of_it_any_more() -> 
     world.record_sets = [records(address("north"), address("west"))]
     back = [step for step in world.lose("west").steps if isinstance(step, ChangeRecordsStep)]
     assert back, "who publishes the lost region again sends clients into nothing"
+
+
+def test_a_drain_without_names_says_that_it_moves_no_clients_and_what_to_do_first() -> None:
+    world = World(applications=[replace(application(), dns=())])
+    (part,) = world.plan(RunKind.DRAIN, "west", by_person=True).applications
+    assert any(
+        "moves no clients" in one and "take west out of its load balancer" in one for one in part.notes
+    )

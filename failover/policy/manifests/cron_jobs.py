@@ -25,6 +25,11 @@ def once_cron_jobs(
         sentence = ""
         if scopes.get(item.ref) is JobScope.ONCE and suspended == {False}:
             found.add(item.ref)
+            if clusters != 1 and "startingDeadlineSeconds" not in (json.loads(item.body).get("spec") or {}):
+                sentence = (
+                    "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts the run that it missed, although "
+                    "another cluster has made it: set one, such as 120"
+                )
         elif scopes.get(item.ref) is JobScope.ONCE and len(suspended) > 1:
             sentence = "is due where `overrides` say, and follows no move: take their `spec.suspend` out"
         elif item.ref not in scopes and suspended != {True} and clusters != 1:

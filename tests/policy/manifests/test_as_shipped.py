@@ -302,3 +302,7 @@ def test_a_cron_job_is_due_once_if_the_policy_says_so_and_its_manifest_lets_it(
     folder = web_at(tmp_path, IN_SHOP + f"  jobs: {jobs}\n" * bool(jobs), all=text)
     assert any(one.traits.due_once for one in objects(folder).values()) == once
     assert ("runs in every cluster" in warned(folder)) == warns
+    assert ("startingDeadlineSeconds" in warned(folder)) == once
+    if once:
+        text = thing("CronJob", "invoices", "batch/v1", spec={**spec, "startingDeadlineSeconds": 120})
+        assert "startingDeadlineSeconds" not in warned(web_at(tmp_path, f"{IN_SHOP}  jobs: once\n", all=text))

@@ -234,18 +234,16 @@ class Reasons:
     def _by_strategy(self, row: int, held: int, kept: int) -> tuple[str, str]:
         prepared = self._state.prepared
         strategy = prepared.demands[prepared.demand[row]].rules.strategy
+        before = f"keeps {kept}, takes {held - kept}" if kept else f"takes {held}"
+        if strategy is not Strategy.BALANCE:
+            return f"{before}: by the strategy {strategy}", "another strategy"
         share, weight = float(self._binding.shares(np.array([row]))[0]), float(prepared.weight[row])
-        how = (
-            f"weight {weight:g}"
-            if strategy is Strategy.BALANCE
-            else f"strategy {strategy}, weight {weight:g}"
-        )
+        how = f"weight {weight:g}"
         if prepared.group[row]:
             rows = prepared.rows_of(int(prepared.demand[row]))
             beside = prepared.fits[rows] & (prepared.group[rows] == prepared.group[row])
             share = float(self._state.held[rows][beside].sum() * weight / prepared.weight[rows][beside].sum())
             how += " within its group"
-        before = f"keeps {kept}, takes {held - kept}" if kept else f"takes {held}"
         return f"{before}: its share by {how} is {share:.1f}", "another weight"
 
     def _moved(self, row: int, number: int) -> tuple[str, str]:
