@@ -53,8 +53,8 @@ def after_answer(
     member = replace(
         before, look=look, asked_mono=asked_mono, error="", our_fault=False, was_member=was_member
     )
-    # A member that is cloned anew replays before it has settings.
-    no_role = look.configured is MemberRole.UNKNOWN and look.role is not MemberRole.WRITER
+    # A member that is cloned anew replays before it has settings, and falls silent again while it starts.
+    no_role = MemberRole.WRITER not in (look.configured, look.role)
     member = replace(
         member, was_fenced=look.configured is MemberRole.STOPPED or (before.was_fenced and no_role)
     )

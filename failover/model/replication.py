@@ -123,7 +123,7 @@ class MemberState:
     written: int | None = None
     """Its last position as a writer."""
     was_fenced: bool = False
-    """It was seen under a fence, and has shown neither settings nor a write since."""
+    """It was seen under a fence, and has shown neither a writer's settings nor a write since."""
     was_member: bool = later(False)
     """It was seen inside the replication. Only then do its own writes count once it is `detached`."""
     blocked_mono: float | None = later(None)

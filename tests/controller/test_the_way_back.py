@@ -15,7 +15,7 @@ from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import PlacementRule, Policy
 from failover.model.records import RecordSet, RecordType
-from failover.model.replication import Look
+from failover.model.replication import Look, MemberRole
 from failover.planner.databases.surviving import lost_writers
 from failover.planner.fleet_view import view_fleet
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
@@ -180,3 +180,37 @@ def test_survivability_names_the_time_that_auroras_metric_needs() -> None:
         assert "automation promotes south-1 after 30 to 300 s" in lost.sentence
 
     play(story, database_policy(driver=Driver.AURORA_GLOBAL, promote=Promote.UNFENCED, after_s=30.0))
+
+
+def test_a_clone_that_falls_silent_while_it_starts_is_not_fenced_again() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fleet.type(f"{PROMOTE} --override writer-answers")
+        look = fleet.orders.look
+        for seen in (Look(configured=MemberRole.COPY), Look(), Look(configured=MemberRole.COPY), Look()):
+            fleet.orders.look = lambda at, seen=seen: seen if at == NORTH else look(at)
+            await fleet.clock.sleep(20)
+        assert [run.plan.run_kind for run in fleet.runs()] == [RunKind.SWITCH]
+        fleet.orders.look = look
+        fleet.orders.configure(NORTH, fenced=False, source=None)
+        await fleet.clock.sleep(20)
+        assert fleet.orders.writers() == [SOUTH]
+
+    play(story, database_policy())
+
+
+@pytest.mark.parametrize("again", [PROMOTE, "failover database switch orders --to south-1"])
+def test_only_a_switch_keeps_the_writer_from_its_failback_and_its_plan_says_so(again: str) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=60, step=1)
+        await fleet.type(PROMOTE)
+        plan = await fleet.ask("plan", "switch", "orders", cluster=SOUTH, accept_loss=again == PROMOTE)
+        assert ("no failback brings it back to north-1" in str(plan)) == (again != PROMOTE)
+        await fleet.ask("start", "switch", "orders", cluster=SOUTH, accept_loss=again == PROMOTE)
+        await fleet.clock.sleep(20)
+        assert fleet.controller is not None
+        assert fleet.controller.status()["databases"][0]["returns_to"] == (
+            NORTH if again == PROMOTE else None
+        )
+
+    play(story, database_policy())

@@ -98,7 +98,7 @@ def database_rejoin(
     )
     if print_commands:
         show_commands(plan_only(move.place, request), move.output)
-        return watch_member(move.place, name, member) if watch else exit_codes.DONE
+        return _watch_the_commands(move, name, member) if watch else exit_codes.DONE
     if watch and not discard:
         return watch_member(move.place, name, member)
     code = move(request)
@@ -110,8 +110,14 @@ def database_rejoin(
         and not move.dry_run
         and is_cloned_by_hand(move.place, name, member)
     ):
-        render.print_message(
-            "\nType those commands in another terminal. This one watches the result; Ctrl-C ends only that."
-        )
-        return watch_member(move.place, name, member)
+        return _watch_the_commands(move, name, member)
     return code
+
+
+def _watch_the_commands(move: Move, name: str, member: str) -> int:
+    from failover.cli.views.rebuilding import watch_member
+
+    render.print_message(
+        "\nType those commands in another terminal. This one watches the result; Ctrl-C ends only that."
+    )
+    return watch_member(move.place, name, member)

@@ -143,7 +143,8 @@ def _commanded(found: Situation, request: PlanRequest, target: ClusterName) -> D
         decision = by_person(found, target, request.overrides)
         return replace(decision, command=found.promote_command(target) if decision.refusal is None else "")
     decision = planned_move(found, [target], request.overrides)
-    return replace(decision, command=found.switch_command(target) if decision.refusal is None else "")
+    command = found.switch_command(target) if decision.refusal is None else ""
+    return replace(decision, command=command, pins=not request.accepts_loss)
 
 
 def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterName]) -> Decision:

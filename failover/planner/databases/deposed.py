@@ -26,7 +26,7 @@ def is_still_the_writer(found: Situation, cluster: ClusterName) -> bool:
 def owed_fences(found: Situation) -> list[ClusterName]:
     """The deposed writers that can be reached now, and that nothing has told to stop.
 
-    One whose fence somebody has lifted is fenced again only once it shows a role: a person may be cloning it anew.
+    One whose fence somebody has lifted is fenced again only once it shows that it is a writer: a person may be cloning it anew.
     """
     return [
         name

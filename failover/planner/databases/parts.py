@@ -243,6 +243,8 @@ def _notes(decision: Decision) -> tuple[str, ...]:
         return (f"you say that {target} is the writer now, and {writer} is not: failover cannot see that",)
     if way is Way.PLANNED:
         return (f"the writer moves to {target}: writes pause meanwhile, and none is lost",)
+    if way is Way.RESTORED and found.writes(target) and decision.pins and (homes := found.state.record.homes):
+        return (f"{target} stays the writer: after this switch, no failback brings it back to {homes[0]}",)
     if way is Way.RESTORED:
         return (
             f"{target} is the writer"

@@ -158,7 +158,8 @@ class Decision:
     """`target`: the member beside which the plan puts applications. `way`: how it becomes the writer; None if nothing moves.
 
     `refusal`: why the writer stays although it should move. `prepares`: replicas are added at the target all the same.
-    `asked`: the request concerns the database itself, and not only an application beside it.
+    `asked`: the request concerns the database itself, and not only an application beside it. `pins`: a command that names the
+    present writer keeps it there, so that no failback returns it.
     """
 
     situation: Situation
@@ -169,6 +170,7 @@ class Decision:
     refusal: Refusal | None = None
     prepares: bool = False
     asked: bool = True
+    pins: bool = True
     command: str = ""
     overridden: tuple[str, ...] = ()
 

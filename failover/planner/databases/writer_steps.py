@@ -102,7 +102,7 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
     if (
         way is Way.RESTORED
         and found.writes(target)
-        and not (record.homes or record.pending or record.demoted)
+        and not ((record.homes and decision.pins) or record.pending or record.demoted)
     ):
         return chain
     former = record.demoted if writer == target and way is Way.PLANNED else writer

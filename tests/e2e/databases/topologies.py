@@ -147,7 +147,7 @@ class CloudNativePG(Topology):
 
 @dataclass(frozen=True)
 class Patroni(Topology):
-    """A StatefulSet without an operator. Patroni keeps its state in ConfigMaps."""
+    """A StatefulSet without an operator. Patroni keeps its state in ConfigMaps. The second region has two instances."""
 
     def leader_labels(self, region: str) -> dict[str, str]:
         return {"cluster-name": self.member_name(region), "role": "primary"}
@@ -246,6 +246,7 @@ class Patroni(Topology):
         }
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         return {
+            "replicas": 2 if name == self.member_name(SECOND) else 1,
             "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": pod},
             "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
