@@ -92,8 +92,10 @@ def test_a_switchover_that_a_dying_region_never_took_keeps_no_failover_out(
         await fleet.crash()
         await fleet.start()
         fleet.kill_cluster(NORTH)
-        await fleet.until(fleet.runs, seconds=60)
-        run, fleet.faults(NORTH).dead = fleet.runs()[0].id, True
+        await fleet.until(lambda: "writer-stranded" in fleet.pages(), seconds=60, step=1.0)
+        await fleet.clock.sleep(10)
+        run = (await fleet.ask("start", "switch", "orders", cluster=SOUTH))["run"]
+        fleet.faults(NORTH).dead = True
         died = fleet.clock.now().mono
         assert (await fleet.finish(run)).state is not RunState.DONE
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=120, step=1.0)
