@@ -192,3 +192,16 @@ def test_a_lone_instance_that_its_operator_restarts_gets_the_election_time() -> 
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=20, step=2)
 
     play(story, database_policy())
+
+
+def test_a_switch_through_an_archive_pages_only_after_140_s_without_a_writer() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fed_by_an_archive(fleet)
+        fleet.faults(SOUTH).hangs = True
+        await fleet.ask("start", "switch", "orders", cluster=SOUTH)
+        await fleet.until(lambda: not fleet.orders.writers(), seconds=2 * TIMEOUT_S, step=1)
+        await fleet.clock.sleep(125)
+        assert "no-writer" not in fleet.pages()
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=30, step=1)
+
+    play(story, database_policy())

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from failover.model.ids import ClusterName
 from failover.model.reasons import Refusal
-from failover.model.replication import FRESH_S, MemberRole
+from failover.model.replication import ARCHIVING_S, FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
 from failover.planner.databases.deposed import beyond_history, owed_fences, way_back
@@ -63,10 +63,12 @@ def findings_of(
 def _slow_move(found: Situation) -> Iterator[Finding]:
     """A planned move that has left the database without a writer for long. After a loss, the loss itself pages."""
     silent_s = found.state.silent_s(found.now)
-    if found.manual or silent_s < MOVE_S or any(map(found.is_lost, found.database.clusters)):
+    # The last segment is archived and replayed, and the promotion asks the archive for timelines.
+    limit_s = MOVE_S + 3 * ARCHIVING_S * any(one.look.from_archive for one in found.state.seen.members)
+    if found.manual or silent_s < limit_s or any(map(found.is_lost, found.database.clusters)):
         return
     summary = f"no member of database {found.name} answers as its writer"
-    sentence = f"{capitalised(summary)} for over {MOVE_S:.0f} s. Its move still waits: look at the member that the run names."
+    sentence = f"{capitalised(summary)} for over {limit_s:.0f} s. Its move still waits: look at the member that the run names."
     yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
