@@ -120,7 +120,7 @@ def _plan(
 
 
 def way_back(found: Situation, cluster: ClusterName) -> tuple[str, str]:
-    """A sentence on how this old writer becomes a copy, and the command for that. The command is never one that would be refused."""
+    """A sentence on how this old writer becomes a copy, and the command for that. Where the driver cannot rewind, the command only prints or waits."""
     member, rejoin = found.member(cluster), found.rejoin_command(cluster)
     if not why_by_hand(found, cluster):
         return "To make it a copy again:", rejoin

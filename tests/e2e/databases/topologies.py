@@ -1,6 +1,7 @@
 """The ways in which teams run a database in two regions. Each has a namespace of its name, and begins with its writer in the east."""
 
 import json
+from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import Any
 
@@ -28,7 +29,7 @@ def item(api: str, kind: str, name: str, **fields: Any) -> Item:
 
 
 @dataclass(frozen=True)
-class Topology:
+class Topology(ABC):
     name: str
 
     def member_name(self, region: str) -> str:
@@ -38,20 +39,22 @@ class Topology:
         """It leads to the member's leader, also from the other region."""
         return f"{self.member_name(region)}.{ZONE}"
 
+    @abstractmethod
     def leader_labels(self, region: str) -> dict[str, str]:
-        raise NotImplementedError
+        """They select the pod of the member's leader."""
 
+    @abstractmethod
     def create(self, region: Region) -> None:
         """Returns when the member runs. The first region's is created first."""
-        raise NotImplementedError
 
+    @abstractmethod
     def database_spec(self) -> Item:
-        raise NotImplementedError
+        """The `spec` of its Database in the policy."""
 
     def apply(self, region: Region, *items: Item) -> None:
         region.kubectl(f"-n {self.name} apply --filename -", given=yaml.safe_dump_all(items))
 
-    def query(self, region: Region, statement: str, *codes: int) -> str:
+    def query(self, region: Region, statement: str) -> str:
         """By psql, in the pod of the member's leader."""
         selector = ",".join(f"{key}={value}" for key, value in self.leader_labels(region.name).items())
         (pod,) = until(
@@ -61,7 +64,7 @@ class Topology:
         )
         psql = "psql -XAt -h 127.0.0.1 -U app postgres"
         words = f"-n {self.name} exec -i {pod['metadata']['name']} -c postgres -- {psql}"
-        return region.kubectl(words, *codes, given=statement)
+        return region.kubectl(words, given=statement)
 
 
 @dataclass(frozen=True)
