@@ -15,7 +15,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.plan import ApplicationPlan, Placement
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import Refusal
-from failover.model.steps import Phase, Step
+from failover.model.steps import Step
 from failover.model.text import some
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
@@ -27,9 +27,9 @@ from failover.planner.placement.engine.problem import Why
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import placement_reason
-from failover.planner.records.record_changes import Traffic, by_zone, plan_traffic
+from failover.planner.records.record_changes import Traffic, plan_traffic
 from failover.planner.service import service
-from failover.planner.steps.builder import WAIT_MARGIN_S, ApplicationSteps, Builder, ids, old_ttl_s
+from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
 from failover.planner.target.lost_moves import emptied_by_lost_move
 from failover.planner.targets import broken_there, cordon_of
 from failover.planner.together.groups import Group, Replicas, groups_of, runs_in_each
@@ -61,6 +61,10 @@ class Change:
     @property
     def more(self) -> int:
         return self.after - self.state.wanted
+
+    def resize(self, reason: str) -> Resize:
+        """A rebalancing sets the baseline, so it leaves an autoscaler's minimum alone: no failback would lower it again."""
+        return replace(Resize.of(self.cluster, self.state, self.after, reason), autoscaler=None)
 
 
 def plan_rebalance(
@@ -435,18 +439,9 @@ def _steps(
     fleet: FleetView, application: Application, changes: tuple[Change, ...], traffic: Traffic
 ) -> tuple[Step, ...]:
     build = Builder(application=application.name)
-    grow: list[Step] = [
-        build.scale(
-            change.cluster,
-            change.workload.ref,
-            before=change.state.wanted,
-            after=change.after,
-            phase=Phase.CAPACITY,
-            reason=f"takes {change.more} for a better placement",
-        )
-        for change in changes
-        if change.more > 0
-    ]
+    grow = build.grow(
+        change.resize(f"takes {change.more} for a better placement") for change in changes if change.more > 0
+    )
     ready = build.wait_ready(
         "balanced",
         [
@@ -457,34 +452,12 @@ def _steps(
         needs=ids(grow),
         reason="new replicas must be ready before others stop",
     )
-    needs = (ready.id,)
-    records: list[Step] = [
-        step
-        for zone, rows in by_zone(traffic.changes).items()
-        for step in build.change_records_in_parts(
-            fleet, zone, rows, needs=needs, reason="clients follow the replicas"
-        )
-    ]
+    records = build.change_zones(fleet, traffic.changes, (ready.id,), "clients follow the replicas")
     if records:
-        ttl = old_ttl_s(change for _, change in traffic.changes)
-        wait = build.wait(
-            ttl + WAIT_MARGIN_S,
-            needs=(*ids(records), *needs),
-            reason=f"resolvers may use the old answer for its TTL of {ttl:g} s; {WAIT_MARGIN_S:g} s of margin",
-        )
-        records.append(wait)
-        needs = (wait.id,)
-    release: list[Step] = [
-        build.scale(
-            change.cluster,
-            change.workload.ref,
-            before=change.state.wanted,
-            after=change.after,
-            phase=Phase.RELEASE,
-            needs=needs,
-            reason=f"removes {-change.more} that run elsewhere now",
-        )
+        records.append(build.wait_for_old_ttl(records, needs=(ready.id,)))
+    surplus = (
+        change.resize(f"removes {-change.more} that run elsewhere now")
         for change in changes
         if change.more < 0
-    ]
-    return (*grow, ready, *records, *release)
+    )
+    return (*grow, ready, *records, *build.release(surplus, ids(records[-1:] or [ready])))

@@ -5,7 +5,6 @@ they start.
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName, StepId
@@ -16,10 +15,9 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY, patience_s, ready_before_clients_move
 from failover.planner.losses import PlacementRequest
 from failover.planner.placement.result import Move
-from failover.planner.records.publish_when_ready import Changes, split_by_readiness
-from failover.planner.records.record_changes import Traffic, by_zone
-from failover.planner.steps.builder import WAIT_MARGIN_S, Builder, ReadyTarget, ids, old_ttl_s
-from failover.planner.steps.release_stuck import release_stuck_steps
+from failover.planner.records.publish_when_ready import split_by_readiness
+from failover.planner.records.record_changes import Traffic
+from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,7 +50,7 @@ class StepOrder:
         if self._is_idle():
             return self._carried_elsewhere()
         shed = self._shed()
-        grow = [step for move in self.moves if not move.single for step in self._grow(move)]
+        grow = self.build.grow(row for move in self.moves if not move.single for row in self._additions(move))
         waits = self._waits(tuple(ids(grow)), single=False)
         bound = any(move.bound and move.single and move.additions for move in self.moves)
         # Workloads that need their writer get ready only once it runs beside them.
@@ -62,9 +60,13 @@ class StepOrder:
         before_traffic = () if self.traffic_first else (*ids(waits[:1]), *writers)
         records = self._records(before_traffic, (*grow, *singles))
         release = self._release(records, (*ids(waits), *ids(waits_single))) if self.is_drain else []
-        released = [(move.workload.ref, move.stuck_released) for move in self.moves]
         if not self.fleet.request.keep_running:
-            release += release_stuck_steps(self.build, released, (*ids(waits), *ids(records)))
+            stuck = (
+                Resize.of(row.cluster, row.state, row.after, row.reason)
+                for move in self.moves
+                for row in move.stuck_released
+            )
+            release += self.build.release(stuck, (*ids(waits), *ids(records)))
         first = self.traffic_first and not self._essential()
         ordered: list[Step] = [*records] if first else []
         ordered += [*shed, *grow, *waits[:1], *singles, *waits_single[:1]]
@@ -124,35 +126,31 @@ class StepOrder:
         ]
         for case, cluster, total in self.placed_elsewhere:
             state = case.candidates[cluster][1]
-            steps.append(
-                replace(
-                    self.build.scale(
-                        cluster,
-                        state.ref,
-                        before=state.wanted,
-                        after=total,
-                        phase=Phase.CAPACITY,
-                        reason=f"{case.application.name} gets {total - state.wanted} of its shed replicas back here",
-                    ),
-                    owner=case.application.name,
-                )
-            )
+            reason = f"{case.application.name} gets {total - state.wanted} of its shed replicas back here"
+            step = self.build.scale(Resize.of(cluster, state, total, reason), Phase.CAPACITY)
+            steps.append(replace(step, owner=case.application.name))
         return steps
 
     def _room_made(self, cluster: ClusterName) -> tuple[StepId, ...]:
         return tuple(self.build.shed(row, reason="").id for row in self.sheds if row.cluster == cluster)
 
-    def _grow(self, move: Move, needs: tuple[StepId, ...] = ()) -> list[Step]:
+    def _additions(self, move: Move) -> list[Resize]:
         return [
-            step
-            for addition in move.additions
-            for step in self.build.grow(
+            Resize.of(
                 addition.cluster,
                 addition.state,
-                after=addition.after,
-                needs=(*needs, *dict.fromkeys(self._room_made(addition.cluster))),
-                reason=f"replaces {addition.added} of {move.loss.replicas} lost replicas",
+                addition.after,
+                f"replaces {addition.added} of {move.loss.replicas} lost replicas",
+                needs=dict.fromkeys(self._room_made(addition.cluster)),
             )
+            for addition in move.additions
+        ]
+
+    def _stops(self, move: Move, reason: str) -> list[Resize]:
+        """The workload goes to 0 replicas in each source."""
+        return [
+            Resize.of(source, self.fleet.states[source, move.workload.ref], 0, reason)
+            for source in running_sources(self.fleet, move)
         ]
 
     def _waits(self, needs: tuple[StepId, ...], *, single: bool) -> list[Step]:
@@ -180,24 +178,7 @@ class StepOrder:
                 else []
             )
         demand = sum(move.demand for move in moves)
-        if self.fleet.unplanned:
-            return self._waits_after_loss(name, demand, rest, added, needs)
-        total = sum(row[2] for row in rest)
-        enough = min(total, max(1, ceil(Fraction(self.application.floor * demand, 100))))
-        floor = build.wait_ready(
-            f"{name}-floor",
-            rest,
-            enough=enough,
-            needs=needs if enough == total else (),
-            reason=f"traffic moves once {enough} of {total} replicas elsewhere are ready "
-            f"(floor {self.application.floor} % of {demand})",
-        )
-        if not added or enough == total:
-            return [floor]
-        return [
-            floor,
-            build.wait_ready(f"{name}-all", added, needs=needs, reason="all replacements must be ready"),
-        ]
+        return self._waits_after_loss(name, demand, rest, added, needs)
 
     def _waits_after_loss(
         self,
@@ -240,29 +221,9 @@ class StepOrder:
         for move in self.moves:
             if not move.single or not move.additions:
                 continue
-            gone: list[StepId] = []
-            for source in running_sources(self.fleet, move):
-                if not self.fleet.control_is_up(source):
-                    continue
-                state = self.fleet.states[(source, move.workload.ref)]
-                stop = self.build.scale(
-                    source,
-                    state.ref,
-                    before=state.wanted,
-                    after=0,
-                    phase=Phase.CAPACITY,
-                    needs=needs,
-                    reason="a single writer stops before it starts elsewhere",
-                )
-                prove = self.build.prove_gone(
-                    source,
-                    state.ref,
-                    needs=(stop.id,),
-                    reason="the old writer must be gone before the new one starts",
-                )
-                steps += [stop, prove]
-                gone.append(prove.id)
-            steps += self._grow(move, tuple(gone) or needs)
+            stops = self._stops(move, "a single writer stops before it starts elsewhere")
+            reachable = (row for row in stops if self.fleet.control_is_up(row.cluster))
+            steps += self.build.move_writer(reachable, self._additions(move), needs)
         return steps
 
     def _records(self, needs: tuple[StepId, ...], grow: Sequence[Step]) -> list[Step]:
@@ -290,14 +251,14 @@ class StepOrder:
         )
         whole = self._wait_until_whole(needs) if self.fleet.unplanned and not self.traffic_first else []
         if not apart:
-            return [*whole, *self._change_zones(now, (*needs, *ids(whole)), moves)]
-        steps = self._change_zones(now, needs, moves)
+            return [*whole, *self.build.change_zones(self.fleet, now, (*needs, *ids(whole)), moves)]
+        steps = self.build.change_zones(self.fleet, now, needs, moves)
         if not later:
             return steps
         if self.traffic_first:  # clients wait for no replica, but each workload is started before they come
             opened = {cluster for cluster, _, _ in self._essential()}
             started = [step for step in grow if isinstance(step, ScaleStep) and step.cluster in opened]
-            return [*steps, *self._change_zones(later, (*ids(steps), *ids(started)), moves)]
+            return [*steps, *self.build.change_zones(self.fleet, later, (*ids(steps), *ids(started)), moves)]
         wait = self.build.wait_ready(
             "published",
             unready,
@@ -306,7 +267,7 @@ class StepOrder:
             reason="a cluster gets clients once its replicas are ready",
         )
         steps = [*steps, *whole, wait]
-        return [*steps, *self._change_zones(later, (*needs, *ids(steps)), moves)]
+        return [*steps, *self.build.change_zones(self.fleet, later, (*needs, *ids(steps)), moves)]
 
     def _wait_until_whole(self, needs: tuple[StepId, ...]) -> list[Step]:
         """Waits for a ready replica in each cluster that joins a name: one cluster alone can satisfy the wait for their sum."""
@@ -371,53 +332,22 @@ class StepOrder:
         waiting = {cluster for cluster, _, _, ready in rows if not ready}
         return [(cluster, workload, after) for cluster, workload, after, _ in rows if cluster in waiting]
 
-    def _change_zones(self, changes: Changes, needs: tuple[StepId, ...], reason: str) -> list[Step]:
-        return [
-            step
-            for zone, found in by_zone(changes).items()
-            for step in self.build.change_records_in_parts(
-                self.fleet, zone, found, needs=needs, reason=reason
-            )
-        ]
-
     def _release(self, records: list[Step], ready: tuple[StepId, ...]) -> list[Step]:
         """Stops the sources' replicas once no resolver can hold the old answer any more (I15).
 
         With `--keep-running` the run ends after that wait, so that a later drain may stop them at once.
         """
-        steps: list[Step] = []
-        needs = ready
-        changes = [change for _, change in self.traffic.changes]
-        if records:
-            ttl = old_ttl_s(changes)
-            wait = self.build.wait(
-                ttl + WAIT_MARGIN_S,
-                needs=(*ids(records), *ready),
-                reason=f"resolvers may use the old answer for its TTL of {ttl:g} s; {WAIT_MARGIN_S:g} s of margin",
-            )
-            steps.append(wait)
-            needs = (wait.id,)
+        waits: list[Step] = [self.build.wait_for_old_ttl(records, needs=ready)] if records else []
         if self.fleet.request.keep_running:
-            return steps
-        for move in self.moves:
-            if move.single and move.additions:
-                continue
-            for source in running_sources(self.fleet, move):
-                if self._stays_for_probe(move, source):
-                    continue
-                state = self.fleet.states[(source, move.workload.ref)]
-                steps.append(
-                    self.build.scale(
-                        source,
-                        state.ref,
-                        before=state.wanted,
-                        after=0,
-                        phase=Phase.RELEASE,
-                        needs=needs,
-                        reason="drained: its replicas run elsewhere",
-                    )
-                )
-        return steps
+            return waits
+        drained = (
+            row
+            for move in self.moves
+            if not (move.single and move.additions)
+            for row in self._stops(move, "drained: its replicas run elsewhere")
+            if not self._stays_for_probe(move, row.cluster)
+        )
+        return [*waits, *self.build.release(drained, ids(waits) or ready)]
 
 
 def _one_each(sheds: tuple[Shed, ...]) -> list[Shed]:

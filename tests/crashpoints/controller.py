@@ -31,11 +31,9 @@ def main() -> None:
 
 def _wait_less() -> None:
     """A drain waits five seconds beyond the old TTL. That no policy can shorten; here it would be a third of a cycle."""
-    from failover.planner import step_order
-    from failover.planner.records import ramp
+    from failover.planner.steps import builder
 
-    for module in (ramp, step_order):
-        module.WAIT_MARGIN_S = TTL_MARGIN_S  # type: ignore[attr-defined]
+    builder.WAIT_MARGIN_S = TTL_MARGIN_S
 
 
 def _watch_what_is_opened(points: Points) -> None:

@@ -33,8 +33,7 @@ ALL = tuple(ADDRESSES.values())
 @pytest.fixture(autouse=True)
 def short_margin(monkeypatch: pytest.MonkeyPatch) -> None:
     """No resolver holds an answer here."""
-    for module in ("step_order", "records.ramp"):
-        monkeypatch.setattr(f"failover.planner.{module}.WAIT_MARGIN_S", 0.5)
+    monkeypatch.setattr("failover.planner.steps.builder.WAIT_MARGIN_S", 0.5)
 
 
 def published(*worlds: ProviderWorld, names: Sequence[str] = (NAME,), ttl: int = 1) -> Policy:

@@ -25,7 +25,7 @@ from failover.planner.databases.writer_steps import (
 )
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
-from failover.planner.steps.builder import ApplicationSteps, Builder, ids, old_ttl_s, with_their_needs
+from failover.planner.steps.builder import ApplicationSteps, Builder, ids, with_their_needs
 from failover.planner.together.groups import published_in
 
 Parts = dict[ApplicationName, ApplicationSteps]
@@ -164,8 +164,8 @@ def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
         records = build.change_records_in_parts(
             fleet, zone, (name,), needs=steady, reason="the name follows the writer", adopt=True
         )
-        expired = build.wait(
-            old_ttl_s([name]), needs=ids(records), reason="resolvers may still give the old writer"
+        expired = build.wait_for_old_ttl(
+            records, then_shrinks=False, reason="resolvers may still give the old writer"
         )
         own, reached = replace(own, records=(name,), record_zones=(zone,)), (expired.id,)
         steps += [*records, expired]

@@ -5,13 +5,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from failover.model.ids import ClusterName, StepId
 from failover.model.objects import ClusterObjects, Release, object_of
 from failover.model.policy import Application
-from failover.model.steps import Phase, ScaleStep, WaitReadyStep
+from failover.model.steps import ScaleStep, WaitReadyStep
 from failover.planner.division import Division
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.object_steps import ClusterSteps
 from failover.planner.objects.residents import is_resident
 from failover.planner.objects.rollout import Watched
-from failover.planner.steps.builder import Builder, ReadyTarget, ids
+from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 
 
 def grow_steps(
@@ -20,8 +20,8 @@ def grow_steps(
     divisions: Iterable[Division],
     objects: Mapping[ClusterName, ClusterSteps],
 ) -> list[ScaleStep]:
-    """Adds replicas once all objects of their cluster stand. Servers of webhooks and replaced workloads start as soon as they can."""
-    build, found = Builder(application=application.name), list[ScaleStep]()
+    """Adds replicas once the cluster's objects are applied. Servers of webhooks and replaced workloads start as soon as they can."""
+    rows: list[Resize] = []
     replaced = {name: some.replaced for name, some in objects.items()}
     for item in divisions:
         ref, resident = item.workload.ref, is_resident(item.workload)
@@ -32,18 +32,14 @@ def grow_steps(
                 continue
             if object_of(ref) in replaced.get(cluster, ()) and (number := max(before, after)):
                 needs, reason = steps.before_replicas(ref), "it was replaced, and keeps its replicas"
-                found.append(
-                    build.scale(
-                        cluster, ref, before=0, after=number, phase=Phase.CAPACITY, needs=needs, reason=reason
-                    )
+                rows.append(
+                    Resize(cluster=cluster, workload=ref, before=0, after=number, reason=reason, needs=needs)
                 )
             elif after > before:
                 early = resident and steps.served is not None
                 needs = steps.before_replicas(ref, resident=True) if early else steps.objects
-                found += build.grow(
-                    cluster, state, after=after, needs=needs, reason=f"it is to run {item.meaning}"
-                )
-    return found
+                rows.append(Resize.of(cluster, state, after, f"it is to run {item.meaning}", needs))
+    return Builder(application=application.name).grow(rows)
 
 
 def wait_for_grown(application: Application, grow: Sequence[ScaleStep]) -> list[WaitReadyStep]:
@@ -62,21 +58,20 @@ def shrink_steps(
     needs: tuple[StepId, ...],
 ) -> list[ScaleStep]:
     """Takes surplus replicas away, after `needs` and the objects of their cluster."""
-    build = Builder(application=application.name)
-    return [
-        build.scale(
-            cluster,
-            item.workload.ref,
-            before=item.before[cluster],
+    surplus = (
+        Resize(
+            cluster=cluster,
+            workload=division.workload.ref,
+            before=division.before[cluster],
             after=after,
-            phase=Phase.RELEASE,
-            needs=(*needs, *objects.get(cluster, ClusterSteps()).objects),
+            needs=objects.get(cluster, ClusterSteps()).objects,
             reason="fewer replicas are wanted in all clusters",
         )
-        for item in divisions
-        for cluster, after in sorted(item.after.items())
-        if after < item.before[cluster]
-    ]
+        for division in divisions
+        for cluster, after in sorted(division.after.items())
+        if after < division.before[cluster]
+    )
+    return Builder(application=application.name).release(surplus, needs)
 
 
 def watched_in(

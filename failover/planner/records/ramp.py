@@ -42,7 +42,7 @@ from failover.planner.records.switching import (
     shares_sentence,
     with_weights,
 )
-from failover.planner.steps.builder import WAIT_MARGIN_S, Builder, ids, old_ttl_s
+from failover.planner.steps.builder import Builder
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -286,11 +286,10 @@ def ramp_steps(
         ]
         steps += changes
         if then_shrinks or not last:
-            ttl = old_ttl_s(change for _, zone_changes in stage.changes for change in zone_changes)
-            reason = f"the old TTL of {ttl:g} s before the {'substitute clusters shrink' if last else 'next stage'}"
-            steps.append(
-                build.wait(ttl + (WAIT_MARGIN_S if last else 0.0), needs=ids(changes), reason=reason)
+            reason = "the old TTL of {ttl:g} s before the " + (
+                "substitute clusters shrink" if last else "next stage"
             )
+            steps.append(build.wait_for_old_ttl(changes, then_shrinks=last, reason=reason))
             needs = (steps[-1].id,)
     return steps
 

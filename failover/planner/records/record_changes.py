@@ -1,6 +1,6 @@
 """Plans the record changes that take the sources out of DNS and bring in the clusters that carry the application."""
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import partial
@@ -34,14 +34,6 @@ class Traffic:
 
     failing: Fraction = Fraction(0)
     """The share of clients that reach an address which is about to leave; of the name where it is smallest."""
-
-
-def by_zone(changes: Iterable[tuple[ZoneName, RecordChange]]) -> dict[ZoneName, tuple[RecordChange, ...]]:
-    """The changes of each zone, in the policy's order: one atomic step for each zone."""
-    zones: dict[ZoneName, tuple[RecordChange, ...]] = {}
-    for zone, change in changes:
-        zones[zone] = (*zones.get(zone, ()), change)
-    return zones
 
 
 def plan_traffic(

@@ -1,4 +1,7 @@
-"""Builds single steps. A step's id says what it does, so that two plans name the same effect by the same id."""
+"""Builds steps for every planner: grow, move a single writer, change DNS, wait for the old TTL, release.
+
+A planner chooses the order of its steps. A step's id says what it does, so that two plans name the same effect by the same id.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -7,7 +10,7 @@ from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.codec import digest
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
-from failover.model.inventory import WorkloadState
+from failover.model.inventory import Autoscaler, WorkloadState
 from failover.model.parts import in_parts
 from failover.model.plan import ApplicationPlan, Shed
 from failover.model.policy import WorkloadRef
@@ -27,6 +30,8 @@ from failover.planner.fleet_view import FleetView
 WAIT_MARGIN_S = 5.0
 """Added to the old TTL before a source is emptied: each resolver counts from its own last answer (I15)."""
 
+OLD_ANSWER = "resolvers may use the old answer for its TTL of {ttl:g} s; {margin:g} s of margin"
+
 ReadyTarget = tuple[ClusterName, WorkloadRef, int]
 
 
@@ -41,33 +46,53 @@ class ApplicationSteps:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Resize:
+    """One workload in one cluster goes from `before` to `after` replicas."""
+
+    cluster: ClusterName
+    workload: WorkloadRef
+    before: int
+    after: int
+    reason: str
+    autoscaler: Autoscaler | None = None
+    """If set, the workload grows by this autoscaler's minimum."""
+    needs: tuple[StepId, ...] = ()
+    """Steps that only this change waits for, such as those that create the workload."""
+
+    @classmethod
+    def of(
+        cls, cluster: ClusterName, state: WorkloadState, after: int, reason: str, needs: Iterable[StepId] = ()
+    ) -> "Resize":
+        """The change from the workload's present state."""
+        return cls(
+            cluster=cluster,
+            workload=state.ref,
+            before=state.wanted,
+            after=after,
+            reason=reason,
+            autoscaler=state.autoscaler,
+            needs=tuple(needs),
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Builder:
     """Builds the steps of one application."""
 
     application: ApplicationName
 
-    def scale(
-        self,
-        cluster: ClusterName,
-        workload: WorkloadRef,
-        *,
-        before: int,
-        after: int,
-        phase: Phase,
-        needs: Iterable[StepId] = (),
-        reason: str,
-    ) -> ScaleStep:
+    def scale(self, row: Resize, phase: Phase, needs: Iterable[StepId] = ()) -> ScaleStep:
         """Set a workload's `replicas`."""
         return ScaleStep(
-            id=StepId(f"scale:{self.application}:{cluster}:{_text(workload)}:{after}"),
+            id=StepId(f"scale:{self.application}:{row.cluster}:{_text(row.workload)}:{row.after}"),
             application=self.application,
             phase=phase,
-            cluster=cluster,
-            workload=workload,
-            before=before,
-            after=after,
-            needs=tuple(needs),
-            reason=reason,
+            cluster=row.cluster,
+            workload=row.workload,
+            before=row.before,
+            after=row.after,
+            needs=(*needs, *row.needs),
+            reason=row.reason,
         )
 
     def shed(self, shed: Shed, *, needs: Iterable[StepId] = (), reason: str) -> ScaleStep:
@@ -91,91 +116,75 @@ class Builder:
         return replace(self.shed(shed, needs=needs, reason=reason), id=name, phase=Phase.RELEASE)
 
     def scale_minimum(
-        self,
-        cluster: ClusterName,
-        state: WorkloadState,
-        *,
-        after: int,
-        phase: Phase,
-        maximum: int | None = None,
-        needs: Iterable[StepId] = (),
-        reason: str,
+        self, row: Resize, phase: Phase, needs: Iterable[StepId] = (), *, maximum: int | None = None
     ) -> ScaleStep:
-        """Set `minReplicas` of the workload's autoscaler to `after`.
+        """Set `minReplicas` of the workload's autoscaler to `row.after`.
 
-        `maxReplicas` becomes `maximum` if that is given; otherwise it is raised to `after` if it is lower.
+        `maxReplicas` becomes `maximum` if that is given; otherwise it is raised to `row.after` if it is lower.
         """
-        autoscaler = state.autoscaler
+        autoscaler = row.autoscaler
         assert autoscaler is not None, "only for workloads with an autoscaler"
-        if maximum is None and autoscaler.max_replicas < after:
-            maximum = after
-        return ScaleStep(
-            id=StepId(f"scale-min:{self.application}:{cluster}:{_text(state.ref)}:{after}"),
-            application=self.application,
-            phase=phase,
-            cluster=cluster,
-            workload=state.ref,
+        if maximum is None and autoscaler.max_replicas < row.after:
+            maximum = row.after
+        return replace(
+            self.scale(row, phase, needs),
+            id=StepId(f"scale-min:{self.application}:{row.cluster}:{_text(row.workload)}:{row.after}"),
             field=ScaleField.AUTOSCALER_MIN,
             before=autoscaler.min_replicas,
-            after=after,
             autoscaler=autoscaler.name,
             autoscaler_max=maximum,
             autoscaler_max_before=None if maximum is None else autoscaler.max_replicas,
-            needs=tuple(needs),
-            reason=reason,
         )
 
-    def grow(
-        self,
-        cluster: ClusterName,
-        state: WorkloadState,
-        *,
-        after: int,
-        needs: Iterable[StepId] = (),
-        reason: str,
-    ) -> tuple[ScaleStep, ...]:
-        """Bring a workload up to `after` replicas. If an autoscaler owns them, raise its minimum instead.
+    def grow(self, rows: Iterable[Resize], needs: Sequence[StepId] = ()) -> list[ScaleStep]:
+        """Add replicas. Where an autoscaler owns them, raise its minimum instead."""
+        return [step for row in rows for step in self._grow(row, needs)]
 
-        An autoscaler does nothing at 0 replicas: then raise the minimum first, and set the replicas to start it.
-        """
-        needs = tuple(needs)
-        if state.autoscaler is None:
-            return (
-                self.scale(
-                    cluster,
-                    state.ref,
-                    before=state.wanted,
-                    after=after,
-                    phase=Phase.CAPACITY,
-                    needs=needs,
-                    reason=reason,
-                ),
-            )
-        owner = autoscaler_text(state.ref.namespace, state.autoscaler.name)
-        least, _ = limit_fields(state.autoscaler.name)
-        why = f"{reason}; {owner} owns the replicas, so its {least} is changed instead"
-        if state.autoscaler.owner:
-            why += f"; {state.autoscaler.owner} made it, and may set it back"
+    def _grow(self, row: Resize, needs: Sequence[StepId]) -> list[ScaleStep]:
+        """An autoscaler does nothing at 0 replicas: then raise the minimum first, and set the replicas to start it."""
+        if (autoscaler := row.autoscaler) is None:
+            return [self.scale(row, Phase.CAPACITY, needs)]
+        owner = autoscaler_text(row.workload.namespace, autoscaler.name)
+        least, _ = limit_fields(autoscaler.name)
+        why = f"{row.reason}; {owner} owns the replicas, so its {least} is changed instead"
+        if autoscaler.owner:
+            why += f"; {autoscaler.owner} made it, and may set it back"
         steps: list[ScaleStep] = []
-        if state.autoscaler.min_replicas < after:
-            steps.append(
-                self.scale_minimum(cluster, state, after=after, phase=Phase.CAPACITY, needs=needs, reason=why)
+        if autoscaler.min_replicas < row.after:
+            steps.append(self.scale_minimum(replace(row, reason=why), Phase.CAPACITY, needs))
+        if row.before == 0:
+            why = f"{row.reason}; {owner} is inactive at 0 replicas and takes over from there"
+            start = replace(row, reason=why, needs=(*row.needs, *ids(steps)))
+            steps.append(self.scale(start, Phase.CAPACITY, needs))
+        return steps or [self.scale(row, Phase.CAPACITY, needs)]
+
+    def move_writer(
+        self, stops: Iterable[Resize], starts: Iterable[Resize], needs: tuple[StepId, ...]
+    ) -> list[Step]:
+        """Stop a single writer, prove that its pods are gone, and only then start it elsewhere (I10).
+
+        A writer that is already scaled to 0 needs only the proof.
+        """
+        steps: list[Step] = []
+        proofs: list[StepId] = []
+        for row in stops:
+            stop = [self.scale(row, Phase.CAPACITY, needs)] if row.before else []
+            proof = ProveGoneStep(
+                id=StepId(f"gone:{self.application}:{row.cluster}:{_text(row.workload)}"),
+                application=self.application,
+                phase=Phase.CAPACITY,
+                cluster=row.cluster,
+                workload=row.workload,
+                needs=ids(stop) or needs,
+                reason="the old writer must be gone before the new one starts",
             )
-        if state.wanted == 0 or not steps:
-            steps.append(
-                self.scale(
-                    cluster,
-                    state.ref,
-                    before=state.wanted,
-                    after=after,
-                    phase=Phase.CAPACITY,
-                    needs=(*needs, *(step.id for step in steps)),
-                    reason=f"{reason}; {owner} is inactive at 0 replicas and takes over from there"
-                    if state.wanted == 0
-                    else reason,
-                )
-            )
-        return tuple(steps)
+            steps += [*stop, proof]
+            proofs.append(proof.id)
+        return [*steps, *self.grow(starts, proofs or needs)]
+
+    def release(self, rows: Iterable[Resize], needs: Sequence[StepId]) -> list[ScaleStep]:
+        """Remove replicas. `needs`: the steps after which no client depends on them."""
+        return [self.scale(row, Phase.RELEASE, needs) for row in rows]
 
     def wait_ready(
         self,
@@ -208,6 +217,23 @@ class Builder:
             patience_s=patience_s,
         )
 
+    def change_zones(
+        self,
+        fleet: FleetView,
+        changes: Iterable[tuple[ZoneName, RecordChange]],
+        needs: Sequence[StepId],
+        reason: str,
+    ) -> list[Step]:
+        """Change DNS records in any zones. No zone waits for another."""
+        by_zone: dict[ZoneName, list[RecordChange]] = {}
+        for zone, change in changes:
+            by_zone.setdefault(zone, []).append(change)
+        return [
+            step
+            for zone, in_zone in by_zone.items()
+            for step in self.change_records_in_parts(fleet, zone, tuple(in_zone), needs=needs, reason=reason)
+        ]
+
     def change_records_in_parts(
         self,
         fleet: FleetView,
@@ -227,7 +253,9 @@ class Builder:
             counted = f" (part {number} of {len(parts)}: too large for one atomic change)"
             steps.append(
                 ChangeRecordsStep(
-                    id=StepId(f"records:{self.application}:{zone}:{_short([one.after for one in part])}"),
+                    id=StepId(
+                        f"records:{self.application}:{zone}:{_short([change.after for change in part])}"
+                    ),
                     application=self.application,
                     phase=Phase.DNS_CHANGE,
                     zone=zone,
@@ -253,29 +281,29 @@ class Builder:
             reason=reason,
         )
 
-    def prove_gone(
-        self, cluster: ClusterName, workload: WorkloadRef, *, needs: Iterable[StepId], reason: str
-    ) -> ProveGoneStep:
-        """Wait until no replica is left there."""
-        return ProveGoneStep(
-            id=StepId(f"gone:{self.application}:{cluster}:{_text(workload)}"),
-            application=self.application,
-            phase=Phase.CAPACITY,
-            cluster=cluster,
-            workload=workload,
-            needs=tuple(needs),
-            reason=reason,
+    def wait_for_old_ttl(
+        self,
+        steps: Sequence[Step],
+        *,
+        needs: Iterable[StepId] = (),
+        then_shrinks: bool = True,
+        reason: str = OLD_ANSWER,
+    ) -> WaitStep:
+        """Wait, after `steps` and `needs`, until no resolver holds an answer that the DNS changes among `steps` replaced (I15).
+
+        `then_shrinks`: replicas stop afterwards, so a margin is added. `reason` may use `{ttl}` and `{margin}`.
+        """
+        changes = (change for step in steps if isinstance(step, ChangeRecordsStep) for change in step.changes)
+        ttl_s = max((change.before.ttl for change in changes if change.before is not None), default=0)
+        margin_s = WAIT_MARGIN_S if then_shrinks else 0.0
+        return self.wait(
+            ttl_s + margin_s, needs=(*ids(steps), *needs), reason=reason.format(ttl=ttl_s, margin=margin_s)
         )
 
 
 def ids(steps: Iterable[Step]) -> tuple[StepId, ...]:
     """The steps' ids, in order."""
     return tuple(step.id for step in steps)
-
-
-def old_ttl_s(changes: Iterable[RecordChange]) -> float:
-    """Seconds for which a resolver may still hold the old answer: the longest of the old TTLs."""
-    return float(max((change.before.ttl for change in changes if change.before is not None), default=0))
 
 
 def _text(workload: WorkloadRef) -> str:
@@ -288,7 +316,7 @@ def _short(value: object) -> str:
 
 def with_their_needs(names: Iterable[StepId], steps: Sequence[Step]) -> set[StepId]:
     """These steps, and all that must be done before them."""
-    needs, found, open_ = {one.id: one.needs for one in steps}, set[StepId](), list(names)
+    needs, found, open_ = {step.id: step.needs for step in steps}, set[StepId](), list(names)
     while open_:
         if (name := open_.pop()) not in found:
             found.add(name)

@@ -1,15 +1,11 @@
 """Releases added replicas that cannot start, once others do their work elsewhere."""
 
-from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from failover.model.ids import ClusterName, StepId
+from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
-from failover.model.policy import WorkloadRef
-from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import PlacementRequest
-from failover.planner.steps.builder import Builder
 from failover.planner.stuck import quoted, replicas_in
 from failover.planner.target.cluster_replicas import cluster_replicas
 
@@ -57,23 +53,3 @@ def added_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName) 
     seen, now = fleet.inventories.get(cluster), fleet.snapshot.now
     found = cluster_replicas(fleet.moves, case.application.name, case.workload, cluster, seen, now)
     return max(0, found.added) if found is not None else 0
-
-
-def release_stuck_steps(
-    build: Builder, rows: Iterable[tuple[WorkloadRef, Sequence[StuckRelease]]], needs: Iterable[StepId]
-) -> list[Step]:
-    """The steps. `needs`: the waits for the replicas that do the work elsewhere."""
-    needs = tuple(needs)
-    return [
-        build.scale(
-            row.cluster,
-            workload,
-            before=row.state.wanted,
-            after=row.after,
-            phase=Phase.RELEASE,
-            needs=needs,
-            reason=row.reason,
-        )
-        for workload, found in rows
-        for row in found
-    ]

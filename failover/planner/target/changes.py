@@ -8,7 +8,7 @@ from failover.model.inventory import Autoscaler, WorkloadState
 from failover.model.resting import FormerLimits, Place
 from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
-from failover.planner.steps.builder import Builder, ids
+from failover.planner.steps.builder import Builder, Resize, ids
 from failover.planner.target.target import Target, Targets, homes_of, may_change
 
 
@@ -124,27 +124,16 @@ def shrink_steps(build: Builder, change: Change, needs: tuple[StepId, ...], reas
     steps: list[Step] = []
     if change.minimum is not None and (autoscaler := change.state.autoscaler) is not None:
         raised = max(autoscaler.min_replicas, change.after if change.added > 0 else 0)
-        steps.append(
-            build.scale_minimum(
-                change.cluster,
-                replace(change.state, autoscaler=replace(autoscaler, min_replicas=raised)),
-                after=change.minimum,
-                maximum=change.maximum,
-                phase=Phase.RELEASE,
-                needs=needs,
-                reason="restores the autoscaler's limits; it then shrinks with the load",
-            )
+        state = replace(change.state, autoscaler=replace(autoscaler, min_replicas=raised))
+        limits = Resize.of(
+            change.cluster,
+            state,
+            change.minimum,
+            "restores the autoscaler's limits; it then shrinks with the load",
         )
+        steps.append(build.scale_minimum(limits, Phase.RELEASE, needs, maximum=change.maximum))
     if change.added < 0 and (not steps or not change.after):
-        steps.append(
-            build.scale(
-                change.cluster,
-                change.state.ref,
-                before=change.state.wanted,
-                after=change.after,
-                phase=Phase.RELEASE,
-                needs=(*needs, *ids(steps)),
-                reason=reason,
-            )
+        steps += build.release(
+            [Resize.of(change.cluster, change.state, change.after, reason)], (*needs, *ids(steps))
         )
     return steps
