@@ -6,13 +6,11 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 
+from failover.controller.automation.loop import AutomationLoop
 from failover.controller.baseline_keeper import COPY_EVERY_S, BaselineKeeper
 from failover.controller.decisions.attaching import WayBack
-from failover.controller.decisions.automation import AutomationLoop
-from failover.controller.decisions.deposed_writers import DeposedWriters
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.remote_commands import RemoteCommands, require_leader
-from failover.controller.decisions.second_schedules import SecondSchedules
 from failover.controller.decisions.verbs import read_message
 from failover.controller.drills.conductor import Conductor
 from failover.controller.drills.kept import kept_order
@@ -117,8 +115,6 @@ class Controller:
         self._comparison, self._unserved, self._outlook = Comparison(context), Unserved(), Outlook(context)
         self._baselines, store = BaselineKeeper(context), context.ports.store
         self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None
-        self._deposed = DeposedWriters(context, self.runner.poke)
-        self._schedules = SecondSchedules(context, self.runner.poke)
 
     # -- for the HTTP API ----------------------------------------------------------------------------------------------
 
@@ -252,8 +248,6 @@ class Controller:
         self.context.observed.stop()
         self.vantage.stop()
         await self.context.databases.stop()
-        await self._deposed.stop()
-        await self._schedules.stop()
         await self.conductor.stop()
         await self.decider.stop()
         await self.runner.stop()
@@ -354,8 +348,6 @@ class Controller:
             self._resolvers.ask_due()
         for run in context.open_runs():
             await resume_or_abort(context, run, may_resume=partial(self._due, f"resume/{run.id}", 1.0, now))
-        self._deposed.consider()
-        self._schedules.consider()
         self.decider.consider()
         if not self.alone:
             self.conductor.consider()

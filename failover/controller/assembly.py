@@ -7,8 +7,8 @@ from datetime import datetime
 from functools import partial
 
 from failover.controller.app import Controller
+from failover.controller.automation.loop import AutomationLoop
 from failover.controller.decisions.attaching import Attaching, WayBack
-from failover.controller.decisions.automation import AutomationLoop
 from failover.controller.decisions.check_commands import CheckCommands
 from failover.controller.decisions.detaching import Detaching, MakeStore
 from failover.controller.decisions.hold_commands import HoldCommands
@@ -140,7 +140,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         service=service,
         vantage=vantage,
         in_force=in_force,
-        decider=AutomationLoop(context, pace.reconsider_s, pace.keeps_prepared_s),
+        decider=AutomationLoop(context, pace, runner.poke),
         runner=runner,
         commands=Commands(context, runner, lambda: in_force.probes.definitions, verbs, alone=alone),
         remote=RemoteCommands(context, lambda *command: controller.execute(*command)),

@@ -1,1 +1,1 @@
-"""Turns a verdict or an operator's command into a run."""
+"""Turns a person's command into a run. `open_run.py` opens every run, also those of `controller/automation/`."""

@@ -1,19 +1,19 @@
 """Opens a run for a plan, for automation and for a person's command."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator, Sequence
 from datetime import datetime
 
-from failover.controller.decisions.preparation import making_way
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import (
     check_run,
 )
+from failover.execution.guards.evidence import evidence_for
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.reservations import changed_applications
 from failover.model.errors import Refused
-from failover.model.ids import ApplicationName, RunId
-from failover.model.journal import Entry, Run, RunOpened
+from failover.model.ids import ApplicationName, ClusterName, RunId
+from failover.model.journal import AbortRequested, Entry, Run, RunOpened
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.planner.objects.standing import without_settled
@@ -51,7 +51,7 @@ async def open_run(
         verdict_at=at,
         citations=cited,
     )
-    entries = [(run_id, event), *making_way(context.open_runs(), plan, run_id), *beside(run_id)]
+    entries = [(run_id, event), *_making_way(context.open_runs(), plan, run_id), *beside(run_id)]
     wanted = changed_applications(plan) if plan.run_kind is not RunKind.PREPARATION else frozenset()
     for name, other in context.busy():
         if name in wanted and other not in superseded:
@@ -69,6 +69,45 @@ async def open_run(
         run=run_id,
     )
     return run_id
+
+
+async def open_on_verdicts(context: Context, plan: Plan, *, approved: bool = True) -> RunId:
+    """Open a run of automation whose evidence is the verdicts on its source clusters. Raises Refused."""
+    failed, confirmed = outage_times(context, plan.sources)
+    cited = tuple(
+        f"{item.observation} {item.signal} {item.outcome}"
+        for item in evidence_for(plan, context.guard_context())
+    )
+    return await open_run(
+        context,
+        plan,
+        actor=AUTOMATION,
+        reason="",
+        approved=approved,
+        cited=cited,
+        failed=failed,
+        at=confirmed,
+    )
+
+
+def outage_times(
+    context: Context, clusters: Sequence[ClusterName]
+) -> tuple[datetime | None, datetime | None]:
+    """Wall times of these clusters' first failure, and of their last confirmed verdict."""
+    now, verdicts = context.now(), list(filter(None, map(context.judgement.of_cluster, clusters)))
+    firsts = [item.first_failure_mono for item in verdicts if item.first_failure_mono is not None]
+    over = [item.confirming_s - item.confirm_needed_s for item in verdicts if item.confirming_s is not None]
+    failed = now.wall_of(min(firsts)) if firsts else None
+    confirmed = now.wall_of(now.mono - max(0.0, min(over))) if over else None
+    return failed, confirmed
+
+
+def _making_way(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator[tuple[str, Entry]]:
+    """Ends preparations under way for the applications of a run that opens now: its plan has their replicas."""
+    names = changed_applications(plan)
+    for run in runs:
+        if run.plan.run_kind is RunKind.PREPARATION and run.abort is None and names & set(run.applications):
+            yield run.id, AbortRequested(actor=AUTOMATION, reason=f"run {opened} supersedes it")
 
 
 def _run_id(context: Context, plan: Plan) -> RunId:

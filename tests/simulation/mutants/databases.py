@@ -4,7 +4,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from failover.controller.decisions import deposed_writers
+from failover.controller.automation import deposed_writers
 from failover.controller.runs import role_steps, role_waits
 from failover.controller.runs.apply_changes import apply_changes, done
 from failover.execution.guards import permits

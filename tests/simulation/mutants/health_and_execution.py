@@ -546,7 +546,7 @@ def shows_another() -> list[Patch]:
 
 def never_acts() -> list[Patch]:
     """Automation considers no region, whatever is down."""
-    from failover.controller.decisions.automation import AutomationLoop
+    from failover.controller.automation.loop import AutomationLoop
 
     return [(AutomationLoop, "consider", returns_none)]
 

@@ -66,9 +66,9 @@ def prepares_too_much() -> list[Patch]:
 
 
 def keeps_what_it_prepared() -> list[Patch]:
-    from failover.controller.decisions import preparation
+    from failover.controller.automation import preparation
 
-    return [(preparation.Preparer, "returning", lambda self: ())]
+    return [(preparation.PreparationEnd, "due", returns_none)]
 
 
 def two_writers() -> list[Patch]:
@@ -81,7 +81,7 @@ def two_writers() -> list[Patch]:
 
 
 def into_the_source() -> list[Patch]:
-    from failover.controller.decisions import automation
+    from failover.controller.automation import loop as automation
     from failover.planner import plan as real
 
     def plan(*arguments: Any, **named: Any) -> Any:
@@ -98,7 +98,7 @@ def into_the_source() -> list[Patch]:
 
 
 def into_nothing() -> list[Patch]:
-    from failover.controller.decisions import automation
+    from failover.controller.automation import loop as automation
     from failover.planner import plan as real
 
     def emptied(changes: Any) -> Any:
@@ -124,7 +124,7 @@ def without_room() -> list[Patch]:
 
 
 def widens_too_far() -> list[Patch]:
-    from failover.controller.decisions import automation
+    from failover.controller.automation import loop as automation
     from failover.model.plan_request import PlanRequest
     from failover.planner import plan as make_plan
 
@@ -138,7 +138,7 @@ def widens_too_far() -> list[Patch]:
             case = replace(case, sources=region)
             request = PlanRequest(
                 run_kind=case.run_kind,
-                domain=self._domain(case),
+                domain=automation.domain_of(self.context.policy.fleet, case.region, region),
                 sources=region,
                 applications=case.applications,
             )
@@ -149,7 +149,7 @@ def widens_too_far() -> list[Patch]:
 
 
 def widens_unasked() -> list[Patch]:
-    from failover.controller.decisions import automation
+    from failover.controller.automation import loop as automation
 
     return [(automation, "check_widening", lambda plan, situation: ())]
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.controller import app
-from failover.controller.decisions import automation
+from failover.controller.automation import loop as automation
 from failover.controller.runs import scale_steps
 from failover.execution.guards import evidence, permits, record_rules, scale_rules
 from failover.execution.guards.rules import refuse

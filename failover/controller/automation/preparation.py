@@ -4,21 +4,21 @@ Replicas take a minute to get ready in real clusters: this minute runs beside th
 for the same applications counts on the prepared replicas, whether automation or a person starts it.
 """
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 
+from failover.controller.automation.attempts import NEVER_AGAIN, Attempts
+from failover.controller.automation.jobs import AutomationJob, Proposal
+from failover.controller.automation.outages import domain_of
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import (
     automation_blockers,
-    check_applications,
-    check_run,
     select_applications,
 )
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
-from failover.execution.runs.reservations import changed_applications
 from failover.model.guard_settings import AddReplicas
-from failover.model.ids import ClusterName, Domain, DomainKind, RegionName
+from failover.model.ids import ClusterName, RegionName
 from failover.model.journal import AbortRequested, Entry, Run, StepState
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
@@ -41,50 +41,32 @@ class Suspicion:
     sources: tuple[ClusterName, ...]
 
 
-@dataclass(slots=True)
-class Preparer:
-    """Decides what to prepare and what to unprepare. All its times are monotonic seconds.
+class Preparation(AutomationJob[Suspicion]):
+    """Adds replacement replicas for a suspected loss: once, until other clusters of the region fail."""
 
-    `kept_s`: how long prepared replicas stay after the suspicion ends. It may come back.
-    """
+    def __init__(self, context: Context) -> None:
+        super().__init__(context, Attempts(after_attempt=(RETRY_S, RETRY_S), after_run=NEVER_AGAIN))
+        self._suspected: dict[RegionName, Suspicion] = {}
+        self._falling: dict[RegionName, float] = {}
 
-    context: Context
-    kept_s: float
-    _tried: dict[RegionName, tuple[Suspicion, float]] = field(default_factory=dict)
-    _falling: dict[RegionName, float] = field(default_factory=dict)
-    _failing_at: dict[ClusterName, float] = field(default_factory=dict)
-    """When each cluster was last seen failing. After a start, that is now: earlier failures are unknown."""
-    _returning_at: float = float("-inf")
-
-    def note_verdicts(self, judgement: Judgement) -> None:
-        """Note which clusters fail now."""
-        now = self.context.now().mono
-        for entry in self.context.policy.fleet.clusters:
-            verdict = judgement.of_cluster(entry.name)
-            failing = verdict is not None and verdict.kind.no_longer_serves
-            if failing or entry.name not in self._failing_at:
-                self._failing_at[entry.name] = now
-
-    # -- on suspicion --------------------------------------------------------------------------------------------------
-
-    def suspicion(self) -> Suspicion | None:
+    def due(self) -> Suspicion | None:
         """The next region to prepare for, if any."""
         context = self.context
         if context.policy.guards.add_replicas is AddReplicas.ON_VERDICT:
             return None
         if not any(verdict.kind.no_longer_serves for verdict in context.judgement.verdicts):
             self._falling.clear()
-            self._tried.clear()
+            self._suspected.clear()
             return None
         now = context.now().mono
+        self.attempts.keep_only(self._suspected.values())
         for region in context.policy.fleet.regions():
             entries = [entry for entry in context.policy.fleet.clusters if entry.region == region]
             found = self._suspicion(region, entries, now)
             if found is None:
                 continue
-            tried, at = self._tried.get(region, (None, now))
-            if tried != found or now - at >= RETRY_S:
-                self._tried[region] = (found, now)
+            self._suspected[region] = found
+            if self.attempts.allows(found, now):
                 return found
         return None
 
@@ -94,45 +76,37 @@ class Preparer:
         failing = [found for found in verdicts if found.kind.no_longer_serves]
         if not any(not (found.confirmed or found.data_confirmed) for found in failing):
             self._falling.pop(region, None)
-            self._tried.pop(region, None)
+            self._suspected.pop(region, None)
             return None
         since = self._falling.setdefault(region, now)
         if any(map(_is_falling, verdicts)) and now - since < self.context.policy.fleet.timing.interval_s:
             return None  # its neighbours fall within an interval, and must get no replicas
         return Suspicion(region=region, sources=tuple(sorted(found.subject.cluster for found in failing)))
 
-    def prepared(self, suspicion: Suspicion) -> None:
-        """Its replicas are ordered: do not plan for it again until other clusters fail."""
-        self._tried[suspicion.region] = (suspicion, float("inf"))
-
-    async def prepare(self, suspicion: Suspicion) -> Plan | None:
-        """The preparation that may start now; None if there is nothing to add, or a guard refuses."""
+    async def plan(self, suspicion: Suspicion) -> Proposal | None:
         context = self.context
         if any(automation_blockers(context.guard_context())):
             return None
         await context.observed.catch_up(context.policy, context.changes.latest(), CATCH_UP_S)
         snapshot = context.snapshot()
         request = PlanRequest(
-            run_kind=RunKind.PREPARATION, domain=self._domain(suspicion), sources=suspicion.sources
+            run_kind=RunKind.PREPARATION,
+            domain=domain_of(context.policy.fleet, suspicion.region, suspicion.sources),
+            sources=suspicion.sources,
         )
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
-        plan = check_applications(plan, context.guard_context(), actor=AUTOMATION, busy=snapshot.busy)
-        adding = {step.application for step in plan.steps if isinstance(step, ScaleStep)}
+        return Proposal(plan=plan, snapshot=snapshot)
+
+    def select(self, allowed: Plan) -> Plan | None:
+        adding = {step.application for step in allowed.steps if isinstance(step, ScaleStep)}
         names = frozenset(
             part.application
-            for part in plan.applications
-            if part.left_out is None and part.mode is Mode.AUTO and part.application in adding
+            for part in allowed.applications
+            if part.mode is Mode.AUTO and part.application in adding
         )
-        plan = select_applications(plan, names, refuse("mode", "nothing is prepared for it"))
-        if plan.is_empty or check_run(plan, context.guard_context(), actor=AUTOMATION):
-            return None
-        return plan
-
-    def _domain(self, suspicion: Suspicion) -> Domain:
-        here = [entry for entry in self.context.policy.fleet.clusters if entry.region == suspicion.region]
-        if len(suspicion.sources) == 1 and len(here) > 1:
-            return Domain(kind=DomainKind.CLUSTER, name=suspicion.sources[0])
-        return Domain(kind=DomainKind.REGION, name=suspicion.region)
+        return super().select(
+            select_applications(allowed, names, refuse("mode", "nothing is prepared for it"))
+        )
 
     def clusters_with_unread_workloads(self) -> set[ClusterName]:
         """The clusters that answer, and whose inventory lacks a workload that a preparation has created there."""
@@ -147,7 +121,29 @@ class Preparer:
             if observed.may_answer(step.cluster)
         }
 
-    # -- afterwards ----------------------------------------------------------------------------------------------------
+
+class PreparationEnd(AutomationJob[tuple[Run, ...]]):
+    """Removes prepared replicas. `kept_s`: how long they stay after the suspicion ends, because it may come back."""
+
+    def __init__(self, context: Context, kept_s: float) -> None:
+        super().__init__(context, Attempts())
+        self.kept_s = kept_s
+        self._failing_at: dict[ClusterName, float] = {}
+        """When each cluster was last seen failing. After a start, that is now: earlier failures are unknown."""
+        self._returning_at = float("-inf")
+
+    def keys(self, standing: tuple[Run, ...]) -> Iterable[Hashable]:
+        """No attempt is counted: `due` looks only every `RETRY_S`."""
+        return ()
+
+    def note_verdicts(self, judgement: Judgement) -> None:
+        """Note which clusters fail now."""
+        now = self.context.now().mono
+        for entry in self.context.policy.fleet.clusters:
+            verdict = judgement.of_cluster(entry.name)
+            failing = verdict is not None and verdict.kind.no_longer_serves
+            if failing or entry.name not in self._failing_at:
+                self._failing_at[entry.name] = now
 
     def ended(self) -> Iterator[tuple[str, Entry]]:
         """Aborts preparations that still send changes although one of their clusters does not fail any more."""
@@ -159,14 +155,14 @@ class Preparer:
         verdict = self.context.judgement.of_cluster(cluster)
         return verdict is not None and verdict.kind.no_longer_serves
 
-    def returning(self) -> tuple[Run, ...]:
+    def due(self) -> tuple[Run, ...] | None:
         """Preparations to undo now: their clusters have not failed for `kept_s`, and no run needs the replicas."""
         context, now = self.context, self.context.now().mono
         if now - self._returning_at < RETRY_S or not any(run.plan.prepares for run in context.runs.values()):
-            return ()
+            return None
         self._returning_at = now
         if any(run.plan.run_kind is RunKind.PREPARATION for run in context.open_runs()):
-            return ()
+            return None
         busy = {name for name, _ in context.busy()}
         standing = {run.id: run for runs in context.history.preparations.values() for run in runs}
         waiting = {
@@ -175,15 +171,16 @@ class Preparer:
             if any(now - self._failing_at.get(name, now) < self.kept_s for name in self._known(run))
             for name in run.applications
         }
-        return tuple(run for run in standing.values() if (busy | waiting).isdisjoint(run.applications))
+        return (
+            tuple(run for run in standing.values() if (busy | waiting).isdisjoint(run.applications)) or None
+        )
 
     def _known(self, run: Run) -> list[ClusterName]:
         """Its sources that are still in the policy."""
         named = {entry.name for entry in self.context.policy.fleet.clusters}
         return [name for name in run.plan.sources if name in named]
 
-    async def plan_unprepare(self, standing: Sequence[Run]) -> Plan | None:
-        """The plan that undoes these preparations; None if a guard refuses."""
+    async def plan(self, standing: tuple[Run, ...]) -> Proposal | None:
         context = self.context
         if any(automation_blockers(context.guard_context())):
             return None
@@ -191,20 +188,13 @@ class Preparer:
         snapshot = context.snapshot()
         runs = tuple((run.id, run.plan) for run in standing)
         plan: Plan = await context.ports.compute.run(end_preparation, snapshot, context.policy, runs)
-        plan = check_applications(plan, context.guard_context(), actor=AUTOMATION, busy=snapshot.busy)
-        if all(part.left_out is not None for part in plan.applications):
-            return None
-        return None if check_run(plan, context.guard_context(), actor=AUTOMATION) else plan
+        return Proposal(plan=plan, snapshot=snapshot)
+
+    def select(self, allowed: Plan) -> Plan | None:
+        """A plan without steps runs too: it records that the preparation is over."""
+        return allowed if any(part.left_out is None for part in allowed.applications) else None
 
 
 def _is_falling(verdict: Verdict) -> bool:
     """Whether probes of a cluster fail, and no quorum sees it down yet."""
     return verdict.first_failure_mono is not None and not verdict.kind.no_longer_serves
-
-
-def making_way(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator[tuple[str, Entry]]:
-    """Ends preparations under way for the applications of a run that opens now: its plan has their replicas."""
-    names = changed_applications(plan)
-    for run in runs:
-        if run.plan.run_kind is RunKind.PREPARATION and run.abort is None and names & set(run.applications):
-            yield run.id, AbortRequested(actor=AUTOMATION, reason=f"run {opened} supersedes it")

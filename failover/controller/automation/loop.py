@@ -1,37 +1,35 @@
 """Turns verdicts into runs: finds outages, has them planned, checks the guards, and opens or widens a run."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, field, replace
-from datetime import datetime
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from math import inf
 
-from failover.controller.decisions.by_hand import with_command
-from failover.controller.decisions.drift_repair import DriftRepairer
+from failover.controller.automation.by_hand import with_command
+from failover.controller.automation.deposed_writers import DeposedWriters
+from failover.controller.automation.drift_repair import DriftRepair, RoutingRecordRepair
+from failover.controller.automation.intermittent import RECONSIDER_S, fails_now
+from failover.controller.automation.jobs import DueWork, JobRunner
+from failover.controller.automation.outages import Outage, OutageFinder, domain_of
+from failover.controller.automation.pending_objects import PendingObjects
+from failover.controller.automation.preparation import Preparation, PreparationEnd
+from failover.controller.automation.second_schedules import SecondSchedules
+from failover.controller.automation.withdrawing import withdrawals
 from failover.controller.decisions.giving_way import stop_planned_runs
-from failover.controller.decisions.intermittent import RECONSIDER_S, fails_now
-from failover.controller.decisions.open_run import open_run
-from failover.controller.decisions.outages import Outage, OutageFinder
-from failover.controller.decisions.paying_debts import DebtPayer
-from failover.controller.decisions.preparation import Preparer, Suspicion
-from failover.controller.decisions.withdrawing import withdrawals
+from failover.controller.decisions.open_run import open_on_verdicts, outage_times
+from failover.controller.pace import Pace
 from failover.controller.state.context import Context
-from failover.controller.watches.debts import Debt
 from failover.execution.guards.admission import (
     check_applications,
     check_run,
     check_widening,
     select_applications,
 )
-from failover.execution.guards.evidence import evidence_for
 from failover.execution.guards.open_losses import is_rest_of_an_order
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.external_changes import with_sent_replicas
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.errors import Refused, StoreError
-from failover.model.ids import Domain, DomainKind, RunId, ZoneName
 from failover.model.journal import Entry, Run, RunWidened, StepState
 from failover.model.plan import Plan, RunKind, releases_stuck
 from failover.model.plan_request import PlanRequest
@@ -39,10 +37,8 @@ from failover.model.policy import Mode
 from failover.model.reasons import WORKLOAD_MISSING, Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleStep
-from failover.model.verdict import Verdict
 from failover.planner import plan as make_plan
 from failover.planner import widen
-from failover.supervision import cancel_and_wait, start_task
 
 CATCH_UP_S = 2.0
 BUSY_S = 0.1
@@ -51,36 +47,33 @@ REST_FACTOR, REST_MAX_S = 20.0, 5.0
 """While a run answers an outage, the next plan for it waits this many times as long as the last one took: planning stalls the run."""
 
 
-@dataclass(slots=True)
 class AutomationLoop:
-    """Decides for automation, one decision at a time. The controller's tick starts it and does not wait."""
+    """Decides for automation, one decision at a time. The controller's tick starts it and does not wait.
 
-    context: Context
-    reconsider_s: float = 1.0
-    keeps_prepared_s: float = 600.0
-    recommendations: dict[str, Plan] = field(default_factory=dict)
-    _task: asyncio.Task[None] | None = None
-    _considered: dict[str, tuple[object, float]] = field(default_factory=dict)
-    _planning_s: float = 0.0
-    _finder: OutageFinder = field(init=False)
-    _repairer: DriftRepairer = field(init=False)
-    _preparer: Preparer = field(init=False)
-    _debt_payer: DebtPayer = field(init=False)
+    Old writers and CronJobs that are due twice have a runner each, so that no plan for an outage holds them up.
+    """
 
-    def __post_init__(self) -> None:
-        self._finder = OutageFinder(self.context)
-        self._repairer = DriftRepairer(self.context)
-        self._preparer = Preparer(self.context, self.keeps_prepared_s)
-        self._debt_payer = DebtPayer(self.context)
+    def __init__(self, context: Context, pace: Pace, on_opened: Callable[[], None]) -> None:
+        self.context, self.reconsider_s = context, pace.reconsider_s
+        self.recommendations: dict[str, Plan] = {}
+        self._considered: dict[str, tuple[object, float]] = {}
+        self._planning_s = 0.0
+        self._finder, self._runner = OutageFinder(context), JobRunner(context)
+        self._preparation = Preparation(context)
+        self._preparation_end = PreparationEnd(context, pace.keeps_prepared_s)
+        self._drift, self._routing_records = DriftRepair(context), RoutingRecordRepair(context)
+        self._pending_objects = PendingObjects(context)
+        self._old_writers, self._fence_runner = DeposedWriters(context), JobRunner(context, on_opened)
+        self._schedules, self._schedule_runner = SecondSchedules(context), JobRunner(context, on_opened)
 
     def consider(self) -> None:
-        """Start a decision if an outage is new, or was tried at least `reconsider_s` ago."""
-        context, preparer = self.context, self._preparer
-        preparer.note_verdicts(context.judgement)
-        if self._task is not None:
-            if not self._task.done():
-                return
-            self._task = None
+        """Start the jobs that are due, and a decision if an outage is new or was tried at least `reconsider_s` ago."""
+        context, runner = self.context, self._runner
+        self._fence_runner.consider(self._old_writers)
+        self._schedule_runner.consider(self._schedules)
+        self._preparation_end.note_verdicts(context.judgement)
+        if runner.busy:
+            return
         cases = self._finder.find(context.judgement)
         current = {case.key for case in cases}
         for key in [key for key in context.refusals if key not in current]:
@@ -88,26 +81,28 @@ class AutomationLoop:
             self.recommendations.pop(key, None)
             self._considered.pop(key, None)
         now = context.now().mono
-        decisions: list[Callable[[], Awaitable[None]]] = []
-        if any(withdrawals(context)):
-            decisions.append(self._withdraw)
+        work = self._aborts(partial(withdrawals, context))
         if due := [case for case in cases if self._due(case, now)]:
-            decisions.append(partial(self._decide_all, due))
-        if (suspicion := preparer.suspicion()) is not None:
-            decisions.append(partial(self._prepare, suspicion))
-        elif (ended := (tuple(preparer.ended()), preparer.returning())) != ((), ()):
-            decisions.append(partial(self._end_preparations, *ended))
-        elif not cases and (zone := self._repairer.due()) is not None:
-            decisions.append(partial(self._repair_zone, zone))
-        if (zone := self._repairer.members_due()) is not None:
-            decisions.append(partial(self._repair_zone, zone, members_only=True))
-        if owed := self._debt_payer.due():
-            decisions.append(partial(self._catch_up_cluster, owed))
-        if decisions:
-            self._task = start_task(partial(_one_after_the_other, decisions), context.report_defect)
+            work.append(partial(self._decide_all, due))
+        work += (
+            runner.due(self._preparation)
+            or self._aborts(self._preparation_end.ended) + runner.due(self._preparation_end)
+            or ([] if cases else runner.due(self._drift))
+        )
+        runner.start([*work, *runner.due(self._routing_records), *runner.due(self._pending_objects)])
 
     async def stop(self) -> None:
-        await cancel_and_wait(self._task)
+        for runner in (self._fence_runner, self._schedule_runner, self._runner):
+            await runner.stop()
+
+    def _aborts(self, find: Callable[[], Iterator[tuple[str, Entry]]]) -> list[DueWork]:
+        """Journals the abort requests that `find` still gives when their turn comes."""
+
+        async def abort() -> None:
+            if entries := list(find()):
+                await self.context.append(entries)
+
+        return [abort] if any(find()) else []
 
     def _due(self, case: Outage, now: float) -> bool:
         last = self._considered.get(case.key)
@@ -133,54 +128,6 @@ class AutomationLoop:
             finally:
                 self.context.deciding = False
 
-    async def _withdraw(self) -> None:
-        with suppress(StoreError):  # it is tried again
-            if entries := list(withdrawals(self.context)):
-                await self.context.append(entries)
-
-    async def _repair_zone(self, zone: ZoneName, *, members_only: bool = False) -> None:
-        try:
-            found = await self._repairer.plan(zone, members_only=members_only)
-            if found is not None:
-                plan, cited = found
-                reason = (
-                    "somebody switched a member on during an open move"
-                    if members_only
-                    else "the zone says repair: true"
-                )
-                await open_run(self.context, plan, actor=AUTOMATION, reason=reason, cited=cited)
-        except StoreError as error:
-            self.context.refusals[f"zone/{zone}"] = (refuse("journal", str(error)),)
-        except Refused:
-            return  # a run began meanwhile: the zone is checked again later
-
-    async def _catch_up_cluster(self, owed: tuple[Debt, ...]) -> None:
-        with suppress(Refused, StoreError):  # it is tried again
-            found = await self._debt_payer.plan(owed)
-            if found is not None:
-                plan, reason = found
-                await open_run(self.context, plan, actor=AUTOMATION, reason=reason, cited=(reason,))
-
-    # -- replicas are prepared on suspicion ----------------------------------------------------------------------------
-
-    async def _prepare(self, suspicion: Suspicion) -> None:
-        plan = await self._preparer.prepare(suspicion)
-        if plan is None:
-            return
-        with suppress(Refused, StoreError):  # it is tried again
-            await self._open_automatic((plan, True))
-            self._preparer.prepared(suspicion)
-
-    async def _end_preparations(self, aborted: Sequence[tuple[str, Entry]], standing: Sequence[Run]) -> None:
-        with suppress(Refused, StoreError):  # it is tried again
-            runs = self.context.runs
-            aborted = [item for item in aborted if not runs[RunId(item[0])].state.final]
-            if aborted:
-                await self.context.append(aborted)
-            plan = await self._preparer.plan_unprepare(standing) if standing else None
-            if plan is not None:
-                await self._open_automatic((plan, True))
-
     async def _plan(self, request: PlanRequest) -> tuple[Plan, Snapshot]:
         """The plan for an outage. It waits for no API server that is busy with a preparation, and counts on what that has sent.
 
@@ -191,7 +138,7 @@ class AutomationLoop:
         await context.observed.catch_up(
             context.policy, context.changes.latest(), BUSY_S if prepared else CATCH_UP_S
         )
-        if unread := self._preparer.clusters_with_unread_workloads():
+        if unread := self._preparation.clusters_with_unread_workloads():
             await context.observed.catch_up(context.policy, dict.fromkeys(unread, inf), CATCH_UP_S)
         began = context.now().mono
         snapshot = with_sent_replicas(
@@ -206,15 +153,13 @@ class AutomationLoop:
         await context.observed.refresh(context.policy, (), context.ports.zones)
         request = PlanRequest(
             run_kind=case.run_kind,
-            domain=self._domain(case),
+            domain=domain_of(context.policy.fleet, case.region, case.sources),
             sources=case.sources,
             applications=case.applications,
             failing_percent=case.failing_percent,
         )
         plan, snapshot = await self._plan(request)
-        _, known_since = self._times(
-            [item for item in map(context.judgement.of_cluster, case.sources) if item]
-        )
+        _, known_since = outage_times(context, case.sources)
         confirmed = case.failing_percent == 100
         stopped = await stop_planned_runs(
             context, plan, known_since, confirmed=confirmed, cluster_lost=not case.applications
@@ -232,7 +177,10 @@ class AutomationLoop:
         )
         # A missing workload is no refusal: automation moves all that exists, and the run's outcome names the rest.
         held_back = tuple(
-            one for part in plan.applications for one in part.held_back if one.code != WORKLOAD_MISSING
+            refusal
+            for part in plan.applications
+            for refusal in part.held_back
+            if refusal.code != WORKLOAD_MISSING
         )
         if plan.is_empty:
             waiting = (*held, *plan.refusals, *left_out, *held_back, *_waiting_for_room(plan))
@@ -242,8 +190,8 @@ class AutomationLoop:
         self._record_refusals(case, with_command((*held, *refusals, *left_out, *held_back), plan))
         if refusals or not await self._replicas_still_pending(plan):
             return
-        for part in self._by_mode(plan):
-            await self._open_automatic(part)
+        for part, approved in self._by_mode(plan):
+            await open_on_verdicts(context, part, approved=approved)
 
     async def _replicas_still_pending(self, plan: Plan) -> bool:
         """Whether the replicas that the plan releases are still pending, by a new inventory. If not, the plan is made anew."""
@@ -255,12 +203,6 @@ class AutomationLoop:
         }
         await observed.refresh(self.context.policy, {cluster for cluster, _ in given_up}, ())
         return all((observed.ready_at(*key) or 0) <= after for key, after in given_up.items())
-
-    def _domain(self, case: Outage) -> Domain:
-        entries = [entry.name for entry in self.context.policy.fleet.clusters if entry.region == case.region]
-        if len(case.sources) == 1 and len(entries) > 1:
-            return Domain(kind=DomainKind.CLUSTER, name=case.sources[0])
-        return Domain(kind=DomainKind.REGION, name=case.region)
 
     def _by_mode(self, plan: Plan) -> list[tuple[Plan, bool]]:
         """The part of the plan that may run now, and the part that needs approval; each with whether it is approved."""
@@ -281,37 +223,6 @@ class AutomationLoop:
                 if not chosen.is_empty:
                     found.append((chosen, approved))
         return found
-
-    async def _open_automatic(self, part: tuple[Plan, bool]) -> None:
-        plan, approved = part
-        context = self.context
-        verdicts = [context.judgement.of_cluster(name) for name in plan.sources]
-        failed, confirmed = self._times([item for item in verdicts if item is not None])
-        cited = tuple(
-            f"{item.observation} {item.signal} {item.outcome}"
-            for item in evidence_for(plan, context.guard_context())
-        )
-        await open_run(
-            self.context,
-            plan,
-            actor=AUTOMATION,
-            reason="",
-            approved=approved,
-            cited=cited,
-            failed=failed,
-            at=confirmed,
-        )
-
-    def _times(self, verdicts: list[Verdict]) -> tuple[datetime | None, datetime | None]:
-        """Wall times of the first failure and of the last confirmed verdict."""
-        now = self.context.now()
-        firsts = [item.first_failure_mono for item in verdicts if item.first_failure_mono is not None]
-        over = [
-            item.confirming_s - item.confirm_needed_s for item in verdicts if item.confirming_s is not None
-        ]
-        failed = now.wall_of(min(firsts)) if firsts else None
-        confirmed = now.wall_of(now.mono - max(0.0, min(over))) if over else None
-        return failed, confirmed
 
     def _recommend(self, case: Outage, plan: Plan) -> None:
         shown = [
@@ -383,11 +294,6 @@ class AutomationLoop:
         await self.context.append([(run.id, RunWidened(plan=plan, reason=reason))])
         self.context.emit_event("run.widened", f"run {run.id}: {reason}", run=run.id)
         return ()
-
-
-async def _one_after_the_other(decisions: Sequence[Callable[[], Awaitable[None]]]) -> None:
-    for decide in decisions:
-        await decide()
 
 
 def _waiting_for_room(plan: Plan) -> Iterator[Refusal]:

@@ -3,14 +3,14 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from failover.controller.decisions.intermittent import failing_regions
+from failover.controller.automation.intermittent import failing_regions
 from failover.controller.state.context import Context
 from failover.controller.state.stopped import stops_or_starts
 from failover.execution.guards.record_rules import endpoint_values
 from failover.model.dns_names import absolute_name, canonical_value
-from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject
+from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind, RegionName, Subject
 from failover.model.plan import RunKind
-from failover.model.policy import Application, ClusterEntry
+from failover.model.policy import Application, ClusterEntry, Fleet
 from failover.model.verdict import Judgement, SignalState, Verdict, VerdictKind
 from failover.planner.records.record_changes import values_of
 
@@ -34,6 +34,13 @@ class Outage:
     def key(self) -> str:
         names = "+".join(self.sources if self.beside else self.applications)
         return f"{self.region}/{names}" if names else self.region
+
+
+def domain_of(fleet: Fleet, region: RegionName, sources: tuple[ClusterName, ...]) -> Domain:
+    """What a run is named after: the cluster, if it is the only one of several in its region to fail, and otherwise the region."""
+    if len(sources) == 1 and sum(entry.region == region for entry in fleet.clusters) > 1:
+        return Domain(kind=DomainKind.CLUSTER, name=sources[0])
+    return Domain(kind=DomainKind.REGION, name=region)
 
 
 class OutageFinder:

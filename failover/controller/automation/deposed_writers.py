@@ -1,0 +1,94 @@
+"""Stops a database's old writer as soon as it is reachable, and journals when it has become a standby database."""
+
+from collections.abc import Hashable, Iterable
+from functools import partial
+
+from failover.controller.automation.attempts import Attempts
+from failover.controller.automation.jobs import AutomationJob, Proposal
+from failover.controller.state.context import Context
+from failover.model.databases import fence_part_name, part_name
+from failover.model.ids import ClusterName
+from failover.model.journal import MemberRejoined
+from failover.model.replication import MemberRole
+from failover.planner.databases.deposed import is_still_the_writer, owed_fences, plan_fence
+from failover.planner.databases.situation import Situation
+
+OldWriter = tuple[Situation, ClusterName]
+
+
+class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
+    """A fence that the guards refuse is tried on every tick. Only one that was sent in vain is followed by a pause."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context, Attempts(after_run=(5.0, 300.0)))
+
+    def due(self) -> OldWriter | MemberRejoined | None:
+        context, now = self.context, self.context.now()
+        if context.doubt:
+            return None
+        situations = [
+            Situation(
+                database=database,
+                state=context.databases.state(database, now),
+                policy=context.policy,
+                judgement=context.judgement,
+                now=now,
+            )
+            for database in context.policy.databases
+            if (record := context.journal.writers.get(database.name)) and record.deposed
+        ]
+        busy = dict(context.busy()) if situations else {}
+        fencing = {found.name for found in situations if fence_part_name(found.database.name) in busy}
+        self.attempts.keep_only(
+            (found.name, cluster)
+            for found in situations
+            for cluster in (found.database.clusters if found.name in fencing else found.state.unfenced(now))
+        )
+        for found in situations:
+            if found.name in fencing:
+                continue
+            if (event := self._rejoined(found, moving=part_name(found.database.name) in busy)) is not None:
+                return event
+            for cluster in owed_fences(found):
+                if not is_still_the_writer(found, cluster) and self.attempts.allows(
+                    (found.name, cluster), now.mono
+                ):
+                    return found, cluster
+        return None
+
+    def keys(self, work: OldWriter | MemberRejoined) -> Iterable[Hashable]:
+        return [] if isinstance(work, MemberRejoined) else [(work[0].name, work[1])]
+
+    async def plan(self, work: OldWriter | MemberRejoined) -> Proposal | None:
+        """An old writer that has rejoined needs no run, only a journal entry."""
+        if isinstance(work, MemberRejoined):
+            await self.context.append([("", work)])
+            self.context.emit_event("database.rejoined", work.sentence, database=work.database)
+            return None
+        found, cluster = work
+        reason = f"{found.state.writer} has replaced the writer of {found.name} at {cluster}"
+        return Proposal(
+            plan=plan_fence(found, cluster), snapshot=None, reason=reason, cited=(f"{cluster} answers",)
+        )
+
+    def _rejoined(self, found: Situation, *, moving: bool) -> MemberRejoined | None:
+        for deposed in found.state.record.deposed if not moving else ():
+            member, event = (
+                found.member(deposed.cluster),
+                partial(MemberRejoined, database=found.database.name, cluster=deposed.cluster),
+            )
+            since = found.state.seen.writer == found.state.writer != deposed.cluster
+            if (
+                since
+                and member.follows
+                and found.answers_as(deposed.cluster, MemberRole.COPY)
+                and found.writes(found.state.writer)
+            ):
+                return event(
+                    sentence=f"{deposed.cluster} follows the writer of {found.name} at {found.state.writer}"
+                )
+            if is_still_the_writer(found, deposed.cluster):
+                return event(
+                    sentence=f"{deposed.cluster} is still the writer of {found.name}: no promotion has taken effect"
+                )
+        return None

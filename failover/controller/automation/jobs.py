@@ -1,0 +1,121 @@
+"""Runs automation's jobs. A job says what is due and plans it; the runner asks the guards, opens the run and backs off."""
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Generic, TypeVar
+
+from failover.controller.automation.attempts import Attempts
+from failover.controller.decisions.open_run import open_on_verdicts, open_run
+from failover.controller.state.context import Context
+from failover.execution.guards.admission import check_applications
+from failover.execution.runs.fold import AUTOMATION
+from failover.model.errors import Refused, StoreError
+from failover.model.plan import Plan
+from failover.model.reasons import Refusal
+from failover.model.snapshot import Snapshot
+from failover.supervision import cancel_and_wait, start_task
+
+Work = TypeVar("Work")
+DueWork = Callable[[], Awaitable[None]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Proposal:
+    """A job's plan, before the guards have seen it."""
+
+    plan: Plan
+    snapshot: Snapshot | None
+    """What the plan was made from. None for a fence or a suspension, which no application's mode or run may hold up."""
+    reason: str = ""
+    cited: tuple[str, ...] | None = None
+    """The evidence for the journal. By default, the verdicts on the plan's source clusters."""
+
+
+class AutomationJob(ABC, Generic[Work]):
+    """One kind of run that automation opens, such as the repair of a zone. `Work` is what one run is about, such as that zone."""
+
+    def __init__(self, context: Context, attempts: Attempts) -> None:
+        self.context, self.attempts = context, attempts
+
+    @abstractmethod
+    def due(self) -> Work | None:
+        """The next work that `attempts` allows. Called on every tick, so it reads nothing from outside."""
+
+    @abstractmethod
+    async def plan(self, work: Work) -> Proposal | None:
+        """None if no run is needed after all."""
+
+    def keys(self, work: Work) -> Iterable[Hashable]:
+        """The keys under which `attempts` counts this work."""
+        return (work,)
+
+    def select(self, allowed: Plan) -> Plan | None:
+        """The part to run, once the guards have left out the applications that they refuse."""
+        return None if allowed.is_empty else allowed
+
+    def refused(self, work: Work, refusals: Sequence[Refusal]) -> None:
+        """The guards refused the whole run. Most jobs have a condition in `status` that shows the pending work, and add nothing."""
+
+
+class JobRunner:
+    """Works in one background task, so jobs that must not wait for each other need a runner each."""
+
+    def __init__(self, context: Context, on_opened: Callable[[], None] = lambda: None) -> None:
+        self._context, self._on_opened = context, on_opened
+        self._task: asyncio.Task[None] | None = None
+
+    @property
+    def busy(self) -> bool:
+        return self._task is not None and not self._task.done()
+
+    def consider(self, job: AutomationJob[Work]) -> None:
+        """Start the job if the runner is free and work is due."""
+        if not self.busy:
+            self.start(self.due(job))
+
+    def due(self, job: AutomationJob[Work]) -> list[DueWork]:
+        """The job's next attempt for `start`, or nothing. The attempt counts from now."""
+        if (work := job.due()) is None:
+            return []
+        job.attempts.note_attempt(job.keys(work), self._context.now().mono)
+        return [partial(self._attempt, job, work)]
+
+    def start(self, due: Sequence[DueWork]) -> None:
+        """Do these one after the other."""
+        if due:
+            self._task = start_task(partial(_in_turn, due), self._context.report_defect)
+
+    async def stop(self) -> None:
+        await cancel_and_wait(self._task)
+
+    async def _attempt(self, job: AutomationJob[Work], work: Work) -> None:
+        context = self._context
+        if (proposal := await job.plan(work)) is None:
+            return
+        allowed = proposal.plan
+        if proposal.snapshot is not None:
+            allowed = check_applications(
+                allowed, context.guard_context(), actor=AUTOMATION, busy=proposal.snapshot.busy
+            )
+        if (plan := job.select(allowed)) is None:
+            return
+        try:
+            if proposal.cited is None:
+                await open_on_verdicts(context, plan)
+            else:
+                await open_run(context, plan, actor=AUTOMATION, reason=proposal.reason, cited=proposal.cited)
+        except Refused as error:
+            job.refused(work, error.refusals)
+        else:
+            job.attempts.note_run(job.keys(work))
+            self._on_opened()
+
+
+async def _in_turn(due: Sequence[DueWork]) -> None:
+    for work in due:
+        with suppress(StoreError):  # `status` shows the store's trouble, and the work stays due
+            await work()

@@ -1,0 +1,122 @@
+"""Plans the creations and deletions that clusters missed while they were unreachable, and the versions that standbys get once a Rollout is promoted.
+
+A person ordered them, so they run in every `mode`. A pause stops them.
+"""
+
+from collections.abc import Hashable, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+
+from failover.controller.automation.attempts import Attempts
+from failover.controller.automation.jobs import AutomationJob, Proposal
+from failover.controller.decisions.deploying import snapshot_for_request
+from failover.controller.decisions.removing import Removal, read_owned_objects, staying_uids
+from failover.controller.state.context import Context
+from failover.controller.watches.debts import Debt, debts
+from failover.controller.watches.object_watch import read_objects
+from failover.model.deletion import Deletion
+from failover.model.errors import Conflict, StoreError
+from failover.model.ids import ClusterName, Domain, DomainKind
+from failover.model.objects import Release, WantedObject
+from failover.model.plan import Plan, RunKind
+from failover.model.plan_request import PlanRequest
+from failover.planner import plan as make_plan
+
+
+class PendingObjects(AutomationJob[tuple[Debt, ...]]):
+    """One run covers one application, in all clusters that need the same kind of change."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context, Attempts(after_attempt=(30.0, 3600.0)))
+
+    def due(self) -> tuple[Debt, ...] | None:
+        context, now = self.context, self.context.now().mono
+        found = tuple(debt for debt in debts(context) if not debt.waits_for)
+        self.attempts.keep_only(self.keys(found))
+        busy = dict(context.busy()) if found else {}
+        ready = [
+            debt
+            for debt in found
+            if debt.application not in busy and self.attempts.allows((debt.application, debt.cluster), now)
+        ]
+        if not ready:
+            return None
+        return tuple(
+            debt
+            for debt in ready
+            if (debt.application, bool(debt.obsolete), debt.promoted)
+            == (ready[0].application, bool(ready[0].obsolete), ready[0].promoted)
+        )
+
+    def keys(self, pending: tuple[Debt, ...]) -> Iterable[Hashable]:
+        return [(debt.application, debt.cluster) for debt in pending]
+
+    async def plan(self, pending: tuple[Debt, ...]) -> Proposal | None:
+        context = self.context
+        if pending[0].obsolete:
+            return await self._removal(pending)
+        deployed = context.releases.deployed[pending[0].application]
+        release = replace(deployed.release, clusters=_lacking(deployed.release, pending))
+        objects = await read_objects(context, [release])
+        snapshot = replace(context.snapshot(), releases=(release,), objects=objects)
+        request = PlanRequest(
+            run_kind=RunKind.DEPLOY,
+            domain=Domain(kind=DomainKind.FLEET, name=context.policy.fleet.name),
+            sources=(),
+            applications=(release.application,),
+            creates_only=True,
+            renews=pending[0].promoted,
+        )
+        plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
+        clusters = ", ".join(debt.cluster for debt in pending)
+        if request.renews:
+            reason = f"version {release.version}, which {deployed.by} deployed, is promoted: {clusters} gets it too"
+        else:
+            reason = f"{clusters} could not be asked when {deployed.by} deployed version {release.version}"
+        return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
+
+    async def _removal(self, pending: tuple[Debt, ...]) -> Proposal | None:
+        """The plan that completes a person's deletion order."""
+        context = self.context
+        deletion = context.releases.deletions.ordered[pending[0].application]
+        request = PlanRequest(
+            run_kind=deletion.kind,
+            domain=Domain(kind=DomainKind.FLEET, name=context.policy.fleet.name),
+            sources=(),
+            applications=(deletion.application,),
+            overrides=deletion.overrides,
+        )
+        rows = {debt.cluster: debt.obsolete for debt in pending}
+        objects = await read_owned_objects(context, Removal(request=request, rows=rows))
+        if context.releases.deletions.ordered.get(deletion.application) is not deletion:
+            return None  # a person has deployed, or ordered anew, meanwhile
+        snapshot = snapshot_for_request(context.snapshot(), context, request, objects)
+        plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
+        if deletion.application not in dict(snapshot.busy):
+            await self._note_staying(deletion, plan)
+        clusters = ", ".join(debt.cluster for debt in pending)
+        reason = f"{clusters} could not be asked when {deletion.by} ordered the {plan.title}"
+        return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
+
+    async def _note_staying(self, deletion: Deletion, plan: Plan) -> None:
+        """Takes the objects that the plan shows as staying out of the debt."""
+        context, (part,) = self.context, plan.applications
+        deletions, kept = context.releases.deletions, staying_uids(context, part.objects)
+        if not kept or part.left_out is not None or deletions.ordered.get(part.application) is not deletion:
+            return
+        with suppress(StoreError, Conflict):  # the next attempt finds them again
+            settled = replace(deletion, kept=(*deletion.kept, *kept))
+            await deletions.order(context.ports.store, settled, context.leadership.epoch)
+
+
+def _lacking(release: Release, pending: tuple[Debt, ...]) -> Mapping[ClusterName, tuple[WantedObject, ...]]:
+    """The objects of the release that each cluster lacks, plus the release's namespaces."""
+    found = {}
+    for debt in pending:
+        refs = {item.ref for item in (*debt.lacking, *(debt.older if debt.promoted else ()))}
+        found[debt.cluster] = tuple(
+            item
+            for item in release.clusters[debt.cluster]
+            if item.ref in refs or item.ref.kind == "Namespace"
+        )
+    return found
