@@ -18,6 +18,7 @@ from failover.planner.objects.residents import companions, is_resident
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
+from failover.planner.presence import Presence, presence_in
 from failover.planner.service import service
 from failover.planner.target.division import divided
 from failover.planner.target.resting import resting_of
@@ -249,13 +250,11 @@ def _is_left(fleet: FleetView, application: Application, workload: Workload, clu
 
     A single writer there may be the old copy, so it never counts.
     """
-    if (cluster, application.name) not in fleet.snapshot.away:
+    presence = presence_in(fleet, application, cluster)
+    if presence is Presence.PRESENT:
         return cluster in drained_without(fleet, application)
-    return (
-        is_single_writer(fleet, workload)
-        or not any(wanted(fleet, cluster, one.ref) for one in application.workloads)
-        or cluster not in clients_in(fleet, application).whole
-    )
+    has_replicas = any(wanted(fleet, cluster, other.ref) for other in application.workloads)
+    return is_single_writer(fleet, workload) or not presence.counts(has_replicas=has_replicas)
 
 
 def _may_change(fleet: FleetView, cluster: ClusterName) -> bool:

@@ -4,6 +4,7 @@ from fractions import Fraction
 from math import ceil, floor
 
 from failover.model.policy import Application, OnShortage
+from failover.planner.floor import floor_replicas
 
 LEAST_READY = Fraction(2, 3)
 """Of the demand: with fewer replicas than this, the clusters that stay could break under the clients of the lost one."""
@@ -18,7 +19,7 @@ def ready_before_clients_move(application: Application, demand: int, failing: Fr
     `failing`: the share of clients that reach a dead address now. They move once the share of missing replicas is smaller
     than that and `LEAST_READY` of the demand is ready, or once the floor is reached. `hold` always waits for the floor.
     """
-    at_floor = Fraction(demand * application.floor, 100)
+    at_floor = floor_replicas(demand=demand, floor=application.floor)
     if application.on_shortage is OnShortage.HOLD:
         return at_floor
     fewer_missing_than_failing = floor(demand * (1 - failing)) + 1

@@ -11,6 +11,7 @@ from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.resources import Resources
 from failover.planner.fleet_view import FleetView
 from failover.planner.needs import clients_in, need_of
+from failover.planner.presence import Presence, presence_in
 from failover.planner.records.switching import standby_turns
 from failover.planner.stuck import Stuck, replicas_in, sentences, stuck_in
 from failover.planner.targets import broken_there, failing_clusters, last_resorts, preference
@@ -131,8 +132,8 @@ def _left_for_good(fleet: FleetView, application: Application, targets: Targets)
     failing = failing_clusters(fleet, application) if FAILING_CHECK not in fleet.request.overrides else {}
     moved = {
         cluster
-        for cluster, name in fleet.snapshot.away
-        if name == application.name
+        for cluster in {cluster for name in application.dns for cluster in name.clusters}
+        if presence_in(fleet, application, cluster) is Presence.AWAY
         and cluster not in fleet.sources
         and (targets.get(cluster) is not None or cluster in failing)
     }
@@ -307,11 +308,7 @@ def _was_emptied(
 ) -> bool:
     """Whether a drain has emptied the cluster, and no failback has followed. It takes only what fits nowhere else."""
     kept = int((cluster, state.ref) in fleet.keep_one)
-    return (
-        (cluster, application.name) in fleet.snapshot.away
-        and state.wanted <= kept
-        and cluster not in clients_in(fleet, application).whole
-    )
+    return state.wanted <= kept and presence_in(fleet, application, cluster) is Presence.AWAY
 
 
 def _further_from_clients(

@@ -11,6 +11,7 @@ from math import ceil
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload
+from failover.planner.floor import keeps_floor
 from failover.planner.harm import LEAST_READY
 from failover.planner.records.clients import Clients, Shares
 
@@ -50,7 +51,7 @@ class Service:
         return sum(self.ready.values())
 
     def keeps(self, floor: int) -> bool:
-        return self.capacity * 100 >= floor * self.demand
+        return keeps_floor(ready=self.capacity, demand=self.demand, floor=floor)
 
     @property
     def served(self) -> Fraction:

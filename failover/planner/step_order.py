@@ -12,6 +12,7 @@ from failover.model.plan import RunKind, Shed
 from failover.model.policy import Application, OnShortage, TrafficOrder, WorkloadRef
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.planner.fleet_view import FleetView
+from failover.planner.floor import keeps_floor
 from failover.planner.harm import LEAST_READY, patience_s, ready_before_clients_move
 from failover.planner.losses import PlacementRequest
 from failover.planner.placement.result import Move
@@ -302,7 +303,7 @@ class StepOrder:
         for _, workload, replicas in self._ready_now():
             ready[workload] += replicas
         return any(ready.values()) and all(
-            ready[move.workload.ref] * 100 >= self.application.floor * move.demand
+            keeps_floor(ready=ready[move.workload.ref], demand=move.demand, floor=self.application.floor)
             for move in self.moves
             if not move.single
         )

@@ -16,6 +16,7 @@ from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
+from failover.planner.floor import keeps_floor
 from failover.planner.intended.members import intended_set, switched_off_again
 from failover.planner.intended.names import Duties, Duty, duties_of, intended_values
 from failover.planner.losses import is_single_writer
@@ -156,12 +157,12 @@ def _switched(
     off = switched_off_again(fleet, application, after, duties)
     if fleet.request.by_person:
         after = intended_set(fleet, application, name, off, duties)
-    elif _keeps_floor(fleet, application, name.zone, after, off, duties):
+    elif _may_switch_off(fleet, application, name.zone, after, off, duties):
         after = off
     return after if fleet.request.members_only else with_policy_ttl(name, after)
 
 
-def _keeps_floor(
+def _may_switch_off(
     fleet: FleetView,
     application: Application,
     zone: ZoneName,
@@ -185,7 +186,7 @@ def _keeps_floor(
         states = {one: state for one in (*staying, *idle) if (state := fleet.state(one, ref)) is not None}
         ready = sum(state.ready for one, state in states.items() if one in staying and fleet.credited(one))
         unused = sum(state.wanted for one, state in states.items() if one in idle)
-        return ready * 100 >= (demand - unused) * application.floor
+        return keeps_floor(ready=ready, demand=demand - unused, floor=application.floor)
 
     def overloads(workload: Workload) -> bool:
         clients, need = clients_in(fleet, application), need_of(fleet, application, workload)

@@ -9,7 +9,9 @@ from failover.model.ids import ApplicationName, ClusterName, ZoneName
 from failover.model.plan import counts_on
 from failover.model.policy import Application, Policy
 from failover.model.records import RecordSet, RecordType, ZoneState
+from failover.model.snapshot import Displacement
 from failover.planner.fleet_view import published_values
+from failover.planner.presence import Presence
 
 
 def published_clusters(
@@ -46,17 +48,26 @@ def _published(
 def used_again(
     history: RunHistory, published: Mapping[ApplicationName, Collection[ClusterName]]
 ) -> frozenset[tuple[ClusterName, ApplicationName]]:
-    """Clusters of open moves to which a later move has sent the application's clients again."""
+    """Clusters that await their failback, and to which a later move has sent the application's clients again.
+
+    A DNS record that a person has put back does not count here: `status` shows it as drift.
+    """
+
+    def presence(move: Displacement, name: ApplicationName, cluster: ClusterName) -> Presence:
+        later = (
+            run.plan
+            for run in history.runs
+            if run.plan.run_kind in MOVING and run.opened_at >= move.finished_at
+        )
+        has_clients = cluster in published.get(name, ()) and any(
+            cluster in counts_on(plan, name) for plan in later
+        )
+        return Presence.of(moved_away=name in move.moved, has_clients=has_clients)
+
     return frozenset(
         (cluster, name)
-        for item in history.displacements
-        for name in item.moved
-        for cluster in item.plan.sources
-        if cluster in published.get(name, ())
-        and any(
-            run.plan.run_kind in MOVING
-            and run.opened_at >= item.finished_at
-            and cluster in counts_on(run.plan, name)
-            for run in history.runs
-        )
+        for move in history.displacements
+        for name in move.moved
+        for cluster in move.plan.sources
+        if presence(move, name, cluster) is Presence.USED_AGAIN
     )

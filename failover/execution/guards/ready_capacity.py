@@ -14,6 +14,7 @@ from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState
+from failover.planner.floor import keeps_floor
 from failover.planner.service import Need, Service, service, while_draining
 
 
@@ -59,7 +60,7 @@ def capacity_floor_refusal(
         }
         after = service(reading.clients.after(changes), need, ready, floor=application.floor)
         demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
-        if after.capacity * 100 < application.floor * demand:
+        if not keeps_floor(ready=after.capacity, demand=demand, floor=application.floor):
             yield _below_floor(application, plan, after, staying, situation, without)
             return
         if changes and not plan.run_kind.answers_loss:

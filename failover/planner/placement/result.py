@@ -10,6 +10,7 @@ from failover.model.plan import Placement, RunKind
 from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.replicas import ReplicaMode
 from failover.planner.fleet_view import FleetView
+from failover.planner.floor import keeps_floor
 from failover.planner.losses import Loss, PlacementRequest, Targets
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.service import Service
@@ -94,7 +95,7 @@ class Move:
 
     def below_floor(self, floor: int) -> bool:
         """The remaining clusters would carry less than `floor` percent of the demand."""
-        return self.capacity * 100 < floor * self.demand
+        return not keeps_floor(ready=self.capacity, demand=self.demand, floor=floor)
 
 
 def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, targets: Targets) -> Move:

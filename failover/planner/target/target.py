@@ -7,17 +7,18 @@ where they run, and the clusters with the most replicas for their clients give t
 import heapq
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.planner.fleet_view import FleetView
+from failover.planner.floor import floor_replicas
 from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import is_known
 from failover.planner.losses import candidates, is_single_writer
 from failover.planner.needs import clients_in
+from failover.planner.presence import Presence, presence_in
 from failover.planner.stuck import replicas_in, stuck_in
 from failover.planner.target.resting import WorkloadReplicas, resting_of
 from failover.planner.target.room import Room
@@ -90,13 +91,13 @@ def may_change(fleet: FleetView, cluster: ClusterName) -> bool:
 def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[ClusterName]) -> Targets:
     """Targets that change nothing yet. `homes`: clusters that count as returned."""
     found = {}
-    left = {name for name in application.clusters if (name, application.name) in fleet.snapshot.away} - homes
-    used_again = clients_in(fleet, application).whole & left if left else frozenset()
+    presence = {name: presence_in(fleet, application, name) for name in application.clusters}
+    left = {name for name, value in presence.items() if value is not Presence.PRESENT} - homes
     lost = {name for name in application.clusters if fleet.kind(name).no_longer_serves} - homes
     unknown = {name for name in application.clusters if not is_known(fleet, application, name)}
     for ref, item in resting_of(fleet, application).items():
         placed = {rule.cluster for rule in item.workload.placement}
-        gone = {name for name in left if name not in used_again or not item.at(name).current}
+        gone = {name for name in left if not presence[name].counts(has_replicas=bool(item.at(name).current))}
         absent = frozenset((gone | lost) & placed | (item.clusters.keys() - placed))
         stuck = (
             stuck_in(fleet, application, item.workload)
@@ -201,12 +202,12 @@ def give_back(
     excess = _empty_opened(target, ours, excess, reached)
     _remove(target, ours, excess, weights)
     if making_room:
-        floor = (
+        least = (
             0
             if "capacity-floor" in fleet.request.overrides
-            else max(Fraction(application.floor, 100), LEAST_READY)
+            else max(floor_replicas(demand=rows.total, floor=application.floor), LEAST_READY * rows.total)
         )
-        spare = min(serving, rows.total) - max(1, ceil(floor * rows.total))
+        spare = min(serving, rows.total) - max(1, ceil(least))
         _remove(
             target,
             [name for name in ours if name in making_room],

@@ -1,0 +1,40 @@
+"""Says whether an application is present in a cluster, was moved away from it, or uses it again without a failback."""
+
+from enum import Enum, auto
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application
+from failover.planner.fleet_view import FleetView
+from failover.planner.needs import clients_in
+
+
+class Presence(Enum):
+    """For example, a drain of `east` leaves an application AWAY from it. If its clients are sent there again, it is USED_AGAIN."""
+
+    PRESENT = auto()
+    """No move away from the cluster awaits its failback."""
+    AWAY = auto()
+    USED_AGAIN = auto()
+
+    @classmethod
+    def of(cls, *, moved_away: bool, has_clients: bool) -> "Presence":
+        if not moved_away:
+            return cls.PRESENT
+        return cls.USED_AGAIN if has_clients else cls.AWAY
+
+    def counts(self, *, has_replicas: bool) -> bool:
+        """Whether the cluster takes part in a placement. Clients alone do not bring back a cluster that was emptied."""
+        return self is Presence.PRESENT or (self is Presence.USED_AGAIN and has_replicas)
+
+
+def presence_in(fleet: FleetView, application: Application, cluster: ClusterName) -> Presence:
+    """For the planner, a cluster has clients again once a DNS name gives it its whole share."""
+    moved_away = (cluster, application.name) in fleet.snapshot.away
+    return Presence.of(
+        moved_away=moved_away,
+        has_clients=moved_away and cluster in fleet.once(_with_whole_share, application),
+    )
+
+
+def _with_whole_share(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+    return clients_in(fleet, application).whole
