@@ -10,8 +10,8 @@ from typing import Any
 import yaml
 
 from failover.kube.owner import OwnedCluster
+from failover.kube.permission_table import STATUS_MAP
 from failover.kube.quantities import amounts, whole
-from failover.kube.rbac import STATUS_MAP
 from failover.model.errors import TargetError
 from failover.model.resources import CPU, MEMORY, PODS
 

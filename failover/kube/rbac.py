@@ -21,6 +21,7 @@ from failover.kube.fence import (
     NO_EPOCH,
     OBJECTS_FENCE,
 )
+from failover.kube.permission_table import CLUSTER_WIDE, OF_THE_FENCE, of_workloads
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifest, Manifests
 from failover.model.policy import Policy, WorkloadRef
@@ -134,11 +135,14 @@ def roles_for(
 
     def rules_in(namespaces: Collection[str], *, everywhere: bool) -> list[dict[str, Any]]:
         inside = [item for item in objects if item.ref.namespace in namespaces]
-        rules = _workload_rules([ref for ref in refs if ref.namespace in namespaces])
+        rules = [
+            row.rule().document()
+            for row in of_workloads([ref for ref in refs if ref.namespace in namespaces])
+        ]
         rules += _named_rules(right for right in named if right[4] in namespaces)
         return rules + object_rules(inside, {**plurals, **defined_plurals(objects)}, everywhere=everywhere)
 
-    documents = _cluster_wide(subject)
+    documents = role("ClusterRole", "failover", "", [row.rule().document() for row in CLUSTER_WIDE], subject)
     namespaces = {ref.namespace for ref in refs} | {item.ref.namespace for item in objects}
     namespaces |= {right[4] for right in named}
     binding_rights: list[Right] = []
@@ -224,52 +228,12 @@ def _spare_roles_policy() -> list[dict[str, Any]]:
     ]
 
 
-STATUS_MAP = "cluster-autoscaler-status"
-
-
-def _cluster_wide(subject: dict[str, Any]) -> list[dict[str, Any]]:
-    """Read nodes, pods, quotas and defaults (capacity), node metrics (load), the limits of node autoscalers, and the UID of kube-system (identity of the
-    cluster).
-    """
-    rules = [
-        _rule("", ["nodes", "pods"], ["list", "watch"]),
-        _rule("", ["resourcequotas", "limitranges"], ["list"]),
-        _rule("metrics.k8s.io", ["nodes"], ["list"]),
-        _rule("", ["namespaces"], ["get"], ["kube-system"]),
-        _rule("karpenter.sh", ["nodepools"], ["list"]),
-        _rule("", ["configmaps"], ["list"], [STATUS_MAP]),
-    ]
-    return role("ClusterRole", "failover", "", rules, subject)
-
-
 def role(
     kind: str, name: str, namespace: str, rules: list[dict[str, Any]], subject: dict[str, Any]
 ) -> list[dict[str, Any]]:
     """A role and its binding."""
     role = _object("rbac.authorization.k8s.io/v1", kind, name, namespace, rules=rules)
     return [role, _binding(kind, name, namespace, subject)]
-
-
-def _workload_rules(refs: list[WorkloadRef]) -> list[dict[str, Any]]:
-    """Scale the named workloads, set the limits of their autoscalers, see their Services, create Events."""
-    if not refs:
-        return []
-    rules = []
-    for group in sorted({ref.api.group for ref in refs}):
-        plurals = sorted({ref.api.plural for ref in refs if ref.api.group == group})
-        rules.append(_rule(group, plurals, ["get", "list", "watch"]))
-        for plural in plurals:
-            names = sorted(ref.name for ref in refs if (ref.api.group, ref.api.plural) == (group, plural))
-            rules.append(_rule(group, [f"{plural}/scale"], ["patch"], names))
-    if any(ref.is_rollout for ref in refs):  # for the template of a `workloadRef`
-        rules.append(_rule("apps", ["deployments"], ["get"]))
-    rules.append(_rule("autoscaling", ["horizontalpodautoscalers"], ["get", "list", "patch"]))
-    rules.append(_rule(scaled_objects.GROUP, [scaled_objects.PLURAL], ["get", "list", "patch"]))
-    rules.append(_rule("", ["services"], ["list"]))
-    rules.append(_rule("", ["events"], ["create"]))
-    if refs:
-        rules.append(_rule("", ["persistentvolumeclaims"], ["get"]))
-    return rules
 
 
 def _named_rules(rights: Iterable[Right]) -> list[dict[str, Any]]:
@@ -288,7 +252,7 @@ def _fence_rights(subject: dict[str, Any]) -> list[dict[str, Any]]:
 
     It holds no epoch: applying the manifest again must not lower a fence that was raised since.
     """
-    rules = [_rule("", ["configmaps"], ["get", "patch"], [FENCE_NAME])]
+    rules = [OF_THE_FENCE.rule().document()]
     if subject["kind"] == "ServiceAccount":
         # Else cron would need an administrator's credentials beside the controller.
         rules.append(_rule("", ["serviceaccounts/token"], ["create"], [ACCOUNT]))

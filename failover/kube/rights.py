@@ -7,8 +7,9 @@ from failover.kube.access import Access, in_words, words_of
 from failover.kube.argo_rollouts import holder_of
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.connection.transport import Transport
-from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
+from failover.kube.fence import FENCE_NAME
 from failover.kube.objects import object_path, path_of_autoscaler
+from failover.kube.permission_table import helpful_rights, needed_rights
 from failover.kube.reader import Reader
 from failover.kube.scaled_objects import KIND
 from failover.model.autoscaler_names import limit_fields
@@ -26,46 +27,6 @@ NO_NUMBER = "failover-eproof"
 """A field manager that the admission policy refuses whatever the epoch is."""
 FENCE_READ_WITHIN_S = 5
 """An API server reads a raised epoch within some 50 ms. A busy one may take longer."""
-
-
-def needed_rights(workloads: Sequence[WorkloadRef], *, fence: bool) -> tuple[Right, ...]:
-    """Every right that a failover needs in a cluster, once each."""
-    found: dict[Right, None] = {
-        ("list", "", "nodes", "", "", ""): None,
-        ("list", "", "pods", "", "", ""): None,
-    }
-    found["get", "", "namespaces", "", "", "kube-system"] = None
-    for ref in workloads:
-        group, plural = ref.api.group, ref.api.plural
-        for verb in ("get", "list"):
-            found[verb, group, plural, "", ref.namespace, ""] = None
-        for verb in ("get", "list", "patch"):
-            found[verb, "autoscaling", "horizontalpodautoscalers", "", ref.namespace, ""] = None
-        found["patch", group, plural, "scale", ref.namespace, ref.name] = None
-        found["create", "", "events", "", ref.namespace, ""] = None
-    if fence:
-        for verb in ("get", "patch"):
-            found[verb, "", "configmaps", "", FENCE_NAMESPACE, FENCE_NAME] = None
-    return tuple(found)
-
-
-def helpful_rights(workloads: Sequence[WorkloadRef]) -> dict[Right, str]:
-    """Rights without which a failover works less well, and what is lost without each."""
-    namespaces = dict.fromkeys(ref.namespace for ref in workloads if ref.object_kind != "StatefulSet")
-    claims = "its workloads with volume claims count as single writers, which automation does not move"
-    found = {("get", "", "persistentvolumeclaims", "", namespace, ""): claims for namespace in namespaces}
-    polls = "a run that waits for replicas there asks every second"
-    quotas = "a plan may give it replicas that a quota refuses"
-    found |= {("list", "", resource, "", "", ""): quotas for resource in ("resourcequotas", "limitranges")}
-    lists = "the controller lists all of them again and again"
-    found |= {("watch", "", resource, "", "", ""): lists for resource in ("nodes", "pods")}
-    services = (
-        "failover cannot tell which pods a Service selects, such as those that answer the cluster's probe"
-    )
-    found |= {("list", "", "services", "", ref.namespace, ""): services for ref in workloads}
-    return found | {
-        ("watch", ref.api.group, ref.api.plural, "", ref.namespace, ""): polls for ref in workloads
-    }
 
 
 class FenceProof(StrEnum):

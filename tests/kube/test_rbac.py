@@ -7,8 +7,8 @@ import yaml
 
 from failover.kube import spare_roles
 from failover.kube.apply.rights import plural_of
+from failover.kube.permission_table import helpful_rights, needed_rights
 from failover.kube.rbac import manifest, namespaces_elsewhere
-from failover.kube.rights import helpful_rights, needed_rights
 from failover.lab.kubeapi.kinds import KINDS
 from failover.model.objects import Manifests, ObjectRef
 from failover.model.policy import PlacementRule
