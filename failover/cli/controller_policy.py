@@ -30,8 +30,8 @@ from failover.policy.bundle import Bundle, bundle_of
 from failover.policy.confinement import Confinement
 from failover.policy.teams.review import undone_pushes
 from failover.rendering import load_rendered
-from failover.store.backends import open_store
 from failover.store.schema import CONFINEMENT_FILE
+from failover.store.writer import open_store
 from failover.supervision import start_task
 
 WAIT_EVERY_S = 1.0

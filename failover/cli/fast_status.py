@@ -51,7 +51,7 @@ def parse(arguments: list[str]) -> StatusAsked | None:
 
 def answer(asked: StatusAsked) -> None:
     """Carry out the command. Raises Stop."""
+    from failover.cli.actions.status import status
     from failover.cli.directories import place_of
-    from failover.cli.views.status import status
 
     status(place_of(asked.state), output=asked.output, watch=asked.watch, exit_code=asked.exit_code)

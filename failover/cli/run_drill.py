@@ -5,14 +5,15 @@ import time
 from contextlib import redirect_stdout
 
 from failover.cli import exit_codes, render
+from failover.cli.actions import follow_run
+from failover.cli.actions.drills import find_report
+from failover.cli.actions.history import journal_head
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.render import print_message
 from failover.cli.run_plan import confirm
-from failover.cli.views import follow_run
-from failover.cli.views.drills import find_report, show_drill, show_drill_plan
-from failover.cli.views.history import journal_head
+from failover.cli.views.drills import show_drill, show_drill_plan
 from failover.cli.views.journal_text import JournalFormatter
 from failover.model import api
 from failover.model.drills import DRILL_PREFIX, DRILLS

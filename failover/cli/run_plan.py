@@ -6,13 +6,13 @@ import time
 from typing import Any
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.follow_run import end_of_run, follow
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import policy_of, secrets_for
 from failover.cli.turns import end_turn
-from failover.cli.views.follow_run import follow
-from failover.cli.views.outcome import end_of_run, tell_outcome
+from failover.cli.views.outcome import tell_outcome
 from failover.cli.views.plan import Row, domain_of, show_plan
 from failover.model import api
 from failover.model.text import one_line
@@ -174,7 +174,7 @@ def require_understood(request: api.Planning, answer: Row) -> None:
 
 def plan_of_run(place: Place, name: str) -> dict[str, Any]:
     """The plan of a run as the journal has it, with the run's line. The blast radius needs policies that are valid."""
-    from failover.cli.views.history import entries_about, find_run
+    from failover.cli.actions.history import entries_about, find_run
     from failover.controller.status.run_rows import run_row
     from failover.model.errors import PolicyError
     from failover.planner import blast_radius

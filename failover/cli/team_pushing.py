@@ -5,13 +5,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.follow_run import follow
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import fetch_policy, is_admin, team_push_in
 from failover.cli.refusals import stop_for
 from failover.cli.run_plan import confirm, end_without_run, finish, plan_of_run
-from failover.cli.views.follow_run import follow
 from failover.cli.views.plan import show_plan
 from failover.cli.views.policy_diff import Change, changes_between, show_changes, with_consequences
 from failover.model import api

@@ -11,13 +11,13 @@ from functools import partial
 from typing import Any
 
 from failover.cli import exit_codes
+from failover.cli.actions.follow_run import Follower, how_to_go_on, stands_still
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.last_known_policy import last_known
 from failover.cli.refusals import refusal_text
 from failover.cli.render import print_message
 from failover.cli.slow_readings import SlowReadings
-from failover.cli.views.follow_run import Follower, how_to_go_on, stands_still
 from failover.controller.adapters import open_ports
 from failover.controller.app import Controller
 from failover.controller.assembly import Host, assemble

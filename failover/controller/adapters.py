@@ -23,8 +23,8 @@ from failover.model.telemetry import TelemetryEvent
 from failover.notifiers.sender import NetworkSender
 from failover.probes import ProberSet
 from failover.secret_files import read_private_file
-from failover.store.backends import open_store
 from failover.store.processes import boot_id
+from failover.store.writer import open_store
 
 if TYPE_CHECKING:
     from failover.kube.cluster import KubeCluster

@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.zones import _decided, show_status, show_verification
 from failover.cli.directories import Place
 from failover.cli.prepare_checks import prepare_checks
-from failover.cli.views.zones import _decided, show_status, show_verification
 from failover.controller.clock import SystemClock
 from failover.controller.watches.drift import drifted
 from failover.controller.zone_checks import drift_since

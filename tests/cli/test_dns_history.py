@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from failover.cli import render
+from failover.cli.actions.zones import show_history
 from failover.cli.directories import Place
-from failover.cli.views.zones import show_history
 from failover.controller.clock import SystemClock
 from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.errors import UsageError

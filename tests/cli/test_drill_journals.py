@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from failover.cli import exit_codes, render, run_drill
+from failover.cli.actions import follow_run, history
 from failover.cli.exit_codes import Stop
-from failover.cli.views import follow_run, history
 from failover.model.codec import to_plain
 from failover.store.reader import open_reader
 from tests.cli.running import ROOT

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from failover.cli.views.history import find_run
+from failover.cli.actions.history import find_run
 from failover.execution.drills.fold import DrillRecord
 from failover.model.drills import Drill, DrillOutcome, How
 from failover.model.errors import Refused

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from failover.cli.actions.history import verify_chain
+from failover.cli.actions.journal_reading import journal_state
 from failover.cli.directories import local_place
 from failover.cli.exit_codes import Stop
-from failover.cli.views.history import verify_chain
-from failover.cli.views.journal_reading import journal_state
 from failover.controller import journal_reader, retention
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.errors import StoreDoubt

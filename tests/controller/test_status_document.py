@@ -7,8 +7,8 @@ from datetime import timedelta
 from typing import Any
 
 from failover.cli import render
+from failover.cli.actions.status import healthy, without_volatile_fields
 from failover.cli.views import explain
-from failover.cli.views.status import healthy, without_volatile_fields
 from failover.cli.views.status_tables import show
 from failover.controller.app import Controller
 from failover.execution.runs.external_changes import find_overwritten_scales

@@ -12,8 +12,8 @@ from failover.controller.clock import SystemClock
 from failover.lab.virtual import run_virtual
 from failover.model.codec import to_plain
 from failover.model.policy import Mode
-from failover.store.backends import open_store
 from failover.store.processes import boot_id
+from failover.store.writer import open_store
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 
 

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from failover.cli import render
-from failover.cli.views.history import write_report
 from failover.cli.views.plan import show_plan
+from failover.cli.views.report import write_report
 from failover.execution.runs.report import report
 from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer

@@ -139,7 +139,7 @@ def test_status_starts_without_a_scheduler() -> None:
         [
             sys.executable,
             "-c",
-            "import failover.cli.main, failover.cli.views.status, sys; print('apscheduler' in sys.modules)",
+            "import failover.cli.main, failover.cli.actions.status, sys; print('apscheduler' in sys.modules)",
         ],
         capture_output=True,
         text=True,

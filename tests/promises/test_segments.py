@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.cli.views.journal_reading import journal_state, of_latest_runs
+from failover.cli.actions.journal_reading import journal_state, of_latest_runs
 from failover.controller.clock import SystemClock
 from failover.controller.state.checkpoint import CHECKPOINT_KEY, state_in
 from failover.controller.state.journal_state import JournalState

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from failover.cli import exit_codes as exits
+from failover.cli.actions.status import read_status
 from failover.cli.client.client_file import read_context
 from failover.cli.directories import Place
 from failover.cli.install.adoption import offer_adoption
-from failover.cli.views.status import read_status
 from failover.lab.processes import LAB_ADMIN
 from tests.support.shop import Shop
 

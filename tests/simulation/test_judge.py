@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from failover.cli import render
-from failover.cli.views.simulation import simulate
+from failover.cli.actions.simulation import simulate
 from failover.lab.simulation import sweep
 from failover.lab.simulation.findings import HARM_OF_ORACLES, Harm, Violation
 from failover.lab.simulation.judge.record import (

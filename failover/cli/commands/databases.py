@@ -23,8 +23,8 @@ def database_status(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Show who writes, and up to which time each copy has every write."""
+    from failover.cli.actions.status import read_status
     from failover.cli.views.databases import show_databases
-    from failover.cli.views.status import read_status
 
     show_databases(read_status(place_of(state)), name, output)
 
@@ -84,8 +84,9 @@ def database_rejoin(
     override: Overrides = None,
 ) -> int:
     """Make an old writer a copy again. Where the driver cannot do that, print the commands, and in a terminal watch the result."""
+    from failover.cli.actions.rebuilding import is_cloned_by_hand, watch_member
     from failover.cli.run_plan import plan_only
-    from failover.cli.views.rebuilding import is_cloned_by_hand, show_commands, watch_member
+    from failover.cli.views.rebuilding import show_commands
 
     name = name.removeprefix("database/")
     request = api.Planning(
@@ -115,7 +116,7 @@ def database_rejoin(
 
 
 def _watch_the_commands(move: Move, name: str, member: str) -> int:
-    from failover.cli.views.rebuilding import watch_member
+    from failover.cli.actions.rebuilding import watch_member
 
     render.print_message(
         "\nType those commands in another terminal. This one watches the result; Ctrl-C ends only that."

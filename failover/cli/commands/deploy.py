@@ -204,7 +204,8 @@ def get(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Show each object of an application in each of its clusters: ready, differs, missing, not ours, owed."""
-    from failover.cli.views.objects import show_objects, show_owed
+    from failover.cli.actions.pending_objects import show_owed
+    from failover.cli.views.objects import show_objects
 
     if owed:
         show_owed(place_of(state, policies), application or [], output)

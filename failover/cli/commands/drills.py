@@ -40,7 +40,7 @@ def drill_list(
     limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=2000)] = 20,
 ) -> None:
     """List the drills of the last year with their outcomes, the newest last."""
-    from failover.cli.views.drills import list_drills
+    from failover.cli.actions.drills import list_drills
 
     list_drills(place_of(state), limit, output)
 
@@ -57,7 +57,8 @@ def drill_report(
     output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
     """Show a drill's outcome, its measured and promised times, and its limits. `-o html` is the file for an auditor."""
-    from failover.cli.views.drills import find_report, show_drill, write_drill_page
+    from failover.cli.actions.drills import find_report, write_drill_page
+    from failover.cli.views.drills import show_drill
 
     made = find_report(place_of(state), drill)
     if output is ReportFormat.HTML:

@@ -257,13 +257,13 @@ def simulate(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Play the controller in simulated fleets under random faults, and check every invariant."""
-    from failover.cli.views import scenario_run, simulation
+    from failover.cli.actions import simulation
 
     if list_faults:
         simulation.list_faults(output)
         return
     if list_scenarios:
-        scenario_run.list_scenarios(output)
+        simulation.list_scenarios(output)
         return
     simulation.check_together(
         scenario=scenario, story=story, seed=seed, seeds=seeds, faults=faults, log=log, shrink=shrink,
@@ -271,7 +271,7 @@ def simulate(
         digests=digests, unfixed=unfixed,
     )  # fmt: skip
     if scenario is not None:
-        raise Stop(scenario_run.scenario(scenario, log=log, output=output))
+        raise Stop(simulation.scenario(scenario, log=log, output=output))
     if story is not None:
         raise Stop(simulation.story(story, log=log, shrink=shrink, save=save, output=output))
     raise Stop(

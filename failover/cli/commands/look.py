@@ -37,7 +37,7 @@ def status(
     ] = False,
 ) -> None:
     """Show problems, the work on them, and the decisions that wait for you. Works without a controller too."""
-    from failover.cli.views.status import status as show
+    from failover.cli.actions.status import status as show
 
     show(place_of(state), output=output, watch=watch, exit_code=exit_code)
 
@@ -49,8 +49,8 @@ def explain(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Why a domain or an application is in its state: every vote, the rules, and what would change the verdict."""
+    from failover.cli.actions.status import read_status
     from failover.cli.views.explain import explain as write
-    from failover.cli.views.status import read_status
     from failover.store.status_reading import of_this_version
 
     found = read_status(place_of(state))
@@ -71,9 +71,12 @@ def survivability(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Check what the loss of each domain would mean now. Exit with 3 if a promise of the policy would not hold."""
-    from failover.cli.views.survivability import survivability as show
+    from failover.cli.client.sending import command
+    from failover.cli.views.survivability import show
+    from failover.model import api
 
-    raise Stop(show(place_of(state, policies), list(domain or ()), pairs=pairs, output=output))
+    request = api.Surviving(domains=list(domain or ()), pairs=pairs)
+    raise Stop(show(command(place_of(state, policies), api.SURVIVABILITY, request, read_only=True), output))
 
 
 @app.command(rich_help_panel=LOOK)
@@ -83,7 +86,7 @@ def history(
     limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=1000)] = 20,
 ) -> None:
     """List past runs, the newest last."""
-    from failover.cli.views.history import show_history
+    from failover.cli.actions.history import show_history
 
     show_history(place_of(state), limit, output)
 
@@ -95,7 +98,7 @@ def report(
     output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
     """How a run went: seconds of each phase, replicas, DNS records, timeline."""
-    from failover.cli.views.history import show_report, write_report_page
+    from failover.cli.actions.history import show_report, write_report_page
 
     if output is ReportFormat.HTML:
         write_report_page(place_of(state), run)
@@ -115,7 +118,7 @@ def audit_verify(
 
     The chain alone cannot show that its last entries were removed. Note the head that this prints, and pass it as --anchor later.
     """
-    from failover.cli.views.history import verify_chain
+    from failover.cli.actions.history import verify_chain
 
     verify_chain(place_of(state), list(anchor or ()))
 
@@ -128,7 +131,7 @@ def audit_show(
     limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=100_000)] = 50,
 ) -> None:
     """List journal entries: who changed what, when and why."""
-    from failover.cli.views.history import show_audit
+    from failover.cli.actions.history import show_audit
 
     show_audit(place_of(state), run, limit, output)
 
@@ -136,6 +139,6 @@ def audit_show(
 @app.command(rich_help_panel=LOOK)
 def probe(policies: Policies = None, output: Output = render.Format.TABLE) -> None:
     """Run every probe once from this machine. Exit with 3 if something does not answer."""
-    from failover.cli.views.probe import probe_all
+    from failover.cli.actions.probe import probe_all
 
     raise Stop(probe_all(place_of(None, policies), output))

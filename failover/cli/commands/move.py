@@ -234,9 +234,9 @@ def approve(
 
 
 def _act_on_run(route: api.Route[Q], request: Q, place: Place, *, wait: bool) -> None:
+    from failover.cli.actions.history import journal_head
     from failover.cli.client.sending import command
     from failover.cli.run_plan import finish
-    from failover.cli.views.history import journal_head
 
     head = journal_head(place)
     answer = command(place, route, request, after=head)

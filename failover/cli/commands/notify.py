@@ -25,7 +25,7 @@ def notify_test(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Send a test from each controller to the notifiers, and resolve it. It may wake somebody. Exit with 1 if a receiver does not accept both."""
-    from failover.cli.views.notify import try_notifiers
+    from failover.cli.actions.notify import try_notifiers
 
     raise Stop(try_notifiers(place_of(state, policies), name, hold_s=hold, output=output))
 

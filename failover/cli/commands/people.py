@@ -91,7 +91,7 @@ def policy_suggest(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Print the lines that bring the policy up to date with the workloads in the clusters, as a patch. Changes nothing."""
-    from failover.cli.views.policy_suggestions import suggest
+    from failover.cli.actions.policy_suggestions import suggest
 
     suggest(place_of(state, directory), application, output)
 

@@ -208,7 +208,7 @@ def vantage_token(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="Written with mode 0600.")],
 ) -> None:
     """Make a token for a vantage or for heartbeats, and print its digest for the policy."""
-    from failover.cli.views.validate import make_token
+    from failover.cli.actions.validate import make_token
 
     make_token(file)
 
@@ -227,7 +227,7 @@ def validate(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Check the policy files, and say how fast a failover would be with them."""
-    from failover.cli.views.validate import validate as check
+    from failover.cli.actions.validate import validate as check
 
     raise Stop(check(place_of(state, policies), live=live, output=output))
 
@@ -251,7 +251,7 @@ def rbac(
     ] = False,
 ) -> None:
     """Print the Kubernetes rights that the policies need, and no more."""
-    from failover.cli.views.validate import print_rbac
+    from failover.cli.actions.validate import print_rbac
 
     print_rbac(place_of(None, policies), fence=fence, user=user, cluster=cluster, namespaces=namespaces)
 

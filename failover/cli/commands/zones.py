@@ -34,7 +34,7 @@ def dns_status(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Show each zone: provider, fences, records changed outside failover, failing name servers, keys, quota."""
-    from failover.cli.views.zones import show_status
+    from failover.cli.actions.zones import show_status
 
     raise Stop(show_status(place_of(state, policies), list(zones or ()), output))
 
@@ -47,7 +47,7 @@ def dns_verify(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Compare what every name server and resolver answers with what the zone should hold. Exit with 3 if one differs."""
-    from failover.cli.views.zones import show_verification
+    from failover.cli.actions.zones import show_verification
 
     raise Stop(show_verification(place_of(state, policies), list(zones or ()), output))
 
@@ -60,7 +60,7 @@ def dns_discover(
     output: Output = render.Format.TABLE,
 ) -> None:
     """List the names of a zone that lead to the fleet, each with its line for the policy or the reason against one. Changes nothing."""
-    from failover.cli.views.discovery import show_discovery
+    from failover.cli.actions.zones import show_discovery
 
     show_discovery(place_of(state, policies), zone, output)
 
@@ -74,7 +74,7 @@ def dns_selftest(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Try at a zone's provider what a failover relies on, on scratch names or by a write that changes nothing. Exit with 3 unless all holds."""
-    from failover.cli.views.selftest import run_selftest
+    from failover.cli.actions.selftest import run_selftest
 
     raise Stop(run_selftest(place_of(state, policies), zone, yes=yes, output=output))
 
@@ -88,7 +88,7 @@ def dns_history(
     limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=10_000)] = 50,
 ) -> None:
     """List every change of DNS records: when, from what to what, and by which run."""
-    from failover.cli.views.zones import show_history
+    from failover.cli.actions.zones import show_history
 
     show_history(place_of(state, policies), name, limit, output)
 

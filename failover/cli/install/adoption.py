@@ -3,12 +3,12 @@
 from collections.abc import Iterable, Mapping
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.status import read_status
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.run_plan import confirm, move, plan_only
 from failover.cli.views.plan import Row
-from failover.cli.views.status import read_status
 from failover.model import api
 
 REASON = "failover install: adopts an earlier installation"

@@ -4,6 +4,7 @@ import time
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 
+from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install import files
@@ -11,7 +12,6 @@ from failover.cli.install.pods import run_inside
 from failover.cli.install.rollout import peer_of
 from failover.cli.install.site import Data, Site
 from failover.cli.install.survey import Layout
-from failover.cli.views.status import read_status
 from failover.model.codec import to_plain
 from failover.model.endpoints import is_reachable
 from failover.model.policy import FenceMode, Mode, Policy

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
 from failover.cli import render
+from failover.cli.actions.status import status
 from failover.cli.client.client_file import ClientContext
 from failover.cli.directories import STATE_VARIABLE, Place
 from failover.cli.every_controller import NO_TARGET, Row, live_problems
@@ -15,7 +16,6 @@ from failover.cli.install.record import folder_of, uninstalling
 from failover.cli.install.site import host_and_port
 from failover.cli.install.survey import Layout, context_of
 from failover.cli.policy_source import fetch_policy
-from failover.cli.views.status import status
 from failover.model.policy import Policy
 from failover.model.text import without_name
 from failover.policy import load

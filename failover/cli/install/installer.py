@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.status import read_status
 from failover.cli.client.client_file import ClientContext
 from failover.cli.client.remote import Remote
 from failover.cli.client.sending import command
@@ -52,7 +53,6 @@ from failover.cli.policy_source import fetch_policy
 from failover.cli.pushing import both_policies, foreseen_changes
 from failover.cli.run_plan import confirm
 from failover.cli.views.policy_diff import show_changes
-from failover.cli.views.status import read_status
 from failover.model import api, api_answers
 from failover.model.codec import to_plain
 from failover.model.connections import why_it_broke

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from failover.cli import exit_codes
+from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.access import ClientFile
@@ -16,7 +17,6 @@ from failover.cli.install.site import CORE, Data, Site, wait
 from failover.cli.install.storage import storage_obstacles
 from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.membership.joining import name_of
-from failover.cli.views.status import read_status
 from failover.kube.access import Access, in_words
 from failover.model.errors import TargetError
 from failover.model.policy import Policy

@@ -5,9 +5,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from failover.cli import exit_codes
+from failover.cli.actions.journal_reading import journal_state
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.views.journal_reading import journal_state
 from failover.controller.state.deletions import DELETIONS_KEY
 from failover.controller.state.releases import RELEASE_KEY, Deployed
 from failover.execution.runs.object_ledger import ObjectLedger

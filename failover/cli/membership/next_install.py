@@ -4,11 +4,11 @@ import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 
+from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.record import Record
 from failover.cli.membership.files import kubeconfigs, noted_in
-from failover.cli.views.status import read_status
 from failover.status.document import Status
 
 

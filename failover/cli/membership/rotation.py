@@ -9,6 +9,7 @@ from pathlib import Path
 import yaml
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.every_controller import NO_TARGET, live_problems
 from failover.cli.exit_codes import Stop
@@ -20,7 +21,6 @@ from failover.cli.install.survey import context_of, controller_clusters, identif
 from failover.cli.install.waiting import until
 from failover.cli.membership.files import write_private
 from failover.cli.run_plan import confirm
-from failover.cli.views.status import read_status
 from failover.kube.connection.config import token_claims
 from failover.kube.tokens import SUBJECT, is_answered_with_401, lifetime_s, make_token, renew_account
 from failover.model.errors import TargetError

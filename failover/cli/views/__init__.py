@@ -1,1 +1,1 @@
-"""The output of each command. Options and help are in `commands`."""
+"""The output of each command. A view renders the values that it is given: it reads no store and asks no controller."""

@@ -1,26 +1,19 @@
 """Shows what `dns discover` has found: a block for each name."""
 
 import math
-from functools import partial
 from typing import Any
 
 import yaml
 
 from failover.cli import render
-from failover.cli.directories import Place
-from failover.cli.zone_requests import ask_zone, local_document
-from failover.controller.zone_discovery import discover
-from failover.model import api
 from failover.model.text import some, without_name
 
 INDENT = "  "
 COLUMNS = ("CLUSTER", "MEMBER", "WEIGHT", "SHARE", "ROLE", "TARGET")
 
 
-def show_discovery(place: Place, zone: str, output: render.Format) -> None:
+def write_discovery(zone: str, found: dict[str, Any], output: render.Format) -> None:
     """Names of the fleet and of the policy in full, then briefly the routed names that lead to no cluster."""
-    here = partial(discover, zone=zone, documents=partial(local_document, place))
-    found = ask_zone(place, api.ZONE_DISCOVER, api.OfZone(zone=zone), here)
     if render.data(found, output):
         return
     wide = output is render.Format.WIDE

@@ -1,21 +1,16 @@
 """Shows drills: the plan of one, the list of all, and a report."""
 
-from collections.abc import Sequence
 from typing import Any
 
-from failover.cli import exit_codes, render
-from failover.cli.directories import Place
-from failover.cli.exit_codes import Stop
+from failover.cli import render
 from failover.cli.refusals import refusal_text
 from failover.cli.render import Colour, Coloured
-from failover.cli.suggestions import no_such
-from failover.cli.views.history import drill_entries, write_page
 from failover.cli.views.plan import show_plan
+from failover.cli.views.report import write_promises
 from failover.execution.drills import wording
-from failover.execution.drills.fold import fold_drills
-from failover.execution.drills.report import DrillReport, Promise, drill_report, outcome_of, sentence_of
+from failover.execution.drills.report import DrillReport
 from failover.model.codec import to_plain
-from failover.model.drills import DrillBegan, How
+from failover.model.drills import How
 from failover.model.text import counted
 
 COLOURS = {"passed": Colour.GREEN, "failed": Colour.RED}
@@ -45,21 +40,7 @@ def show_drill_plan(planned: dict[str, Any], output: render.Format) -> None:
             render.paragraph(text.lstrip(), indent=text.removesuffix(text.lstrip()))
 
 
-def list_drills(place: Place, limit: int, output: render.Format) -> None:
-    rows = [
-        {
-            "id": one.id,
-            "name": one.began.drill.name,
-            "domain": one.began.domain,
-            "how": one.began.drill.how.value,
-            "actor": one.began.actor,
-            "began_at": to_plain(one.began_at),
-            "ended_at": to_plain(one.ended_at),
-            "outcome": outcome_of(one),
-            "sentence": sentence_of(one),
-        }
-        for one in fold_drills(drill_entries(place)).drills[-limit:]
-    ]
+def write_drills(rows: list[dict[str, Any]], output: render.Format) -> None:
     if render.data(rows, output):
         return
     if not rows:
@@ -82,27 +63,6 @@ def list_drills(place: Place, limit: int, output: render.Format) -> None:
         optional=("BY", "BEGAN (UTC)", "HOW"),
         wide=output is render.Format.WIDE,
     )
-
-
-def find_report(place: Place, asked: str) -> DrillReport:
-    """`asked`: an id, the name of a `Drill` for its last, or `last`. Raises Stop with what there is."""
-    entries = drill_entries(place)
-    begun = [one.entry for one in entries if isinstance(one.entry, DrillBegan)]
-    if not begun:
-        raise Stop(exit_codes.USAGE, "no drill was played yet: `failover drill run` plays one")
-    ids = (
-        {one.drill.name: one.id for one in begun} | {one.id: one.id for one in begun} | {"last": begun[-1].id}
-    )
-    if asked not in ids:
-        known = {name for one in begun[-10:] for name in (one.id, one.drill.name)}
-        raise Stop(exit_codes.USAGE, f"{no_such('drill', asked, known)} (`failover drill list` lists them)")
-    return drill_report(entries, ids[asked])
-
-
-def write_drill_page(made: DrillReport) -> None:
-    from failover.dashboard.pages import drill_page
-
-    write_page(drill_page(made), f"drill-{made.id}")
 
 
 def show_drill(made: DrillReport, output: render.Format) -> None:
@@ -152,21 +112,3 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
         render.paragraph(f"runs {', '.join(made.runs)}: {counted(made.changes, 'change')}")
     render.paragraph(f"policy {made.generation}, journal entries {made.first_entry} to {made.last_entry}")
     render.line(f"to check: failover audit verify --anchor {made.last_entry}:{made.hash}")
-
-
-def write_promises(promises: Sequence[Promise], *, last: bool) -> None:
-    """`last`: with a column for the last drill."""
-    rows = [
-        [
-            f"{one.objective} of {one.subject}",
-            wording.promised(one),
-            wording.total(one),
-            *[wording.total(one.last)] * last,
-            wording.result(one),
-        ]
-        for one in promises
-    ]
-    render.table(["OBJECTIVE", "PROMISED", "FOUND", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
-    for one in promises:
-        if text := wording.parts(one):
-            render.paragraph(f"{one.subject}: {text}", indent="  ")

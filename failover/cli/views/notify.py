@@ -1,84 +1,25 @@
-"""`failover notify test`: has every controller send a test, or sends it from here, and shows each receiver's answer."""
+"""Shows each receiver's answer to `failover notify test`."""
 
 from typing import Any
 
-from failover.cli import exit_codes, render
-from failover.cli.client.client_file import ClientContext
-from failover.cli.client.sending import Unreachable, ask_controller, message_of
-from failover.cli.directories import Place, actor
-from failover.cli.every_controller import ask_all
-from failover.model import api
-from failover.status.of_controllers import name_of
-from failover.store.address import noted_address
+from failover.cli import render
 
 GROUP_WAIT_S = 30.0
 """Alertmanager's default."""
 
 
-def try_notifiers(place: Place, name: str, *, hold_s: float, output: render.Format) -> int:
-    """Returns the exit code."""
-    request, complete = api.Trial(name=name, hold_s=hold_s), True
-    if place.remote is not None:
-        results, complete = _from_every_controller(place.remote, request)
-    else:
-        results = _from_this_machine(place, request)
+def write_trials(results: list[Any], hold_s: float, output: render.Format) -> None:
     if not render.data(results, output):
-        for one in results:
-            word = "the test was sent, but not resolved" if one["sent"] else "the test was not accepted"
+        for row in results:
+            word = "the test was sent, but not resolved" if row["sent"] else "the test was not accepted"
             said = (
-                "the test and its resolution were accepted" if one["resolved"] else f"{word}: {one['error']}"
+                "the test and its resolution were accepted" if row["resolved"] else f"{word}: {row['error']}"
             )
-            sender = f" from controller {one['controller']}" if "controller" in one else ""
-            render.paragraph(f"{one['notifier']} ({one['type']}){sender}: {said}")
-            if one["type"] == "alertmanager" and one["resolved"] and hold_s < GROUP_WAIT_S:
+            sender = f" from controller {row['controller']}" if "controller" in row else ""
+            render.paragraph(f"{row['notifier']} ({row['type']}){sender}: {said}")
+            if row["type"] == "alertmanager" and row["resolved"] and hold_s < GROUP_WAIT_S:
                 render.paragraph(
                     "Alertmanager passes it on only if `--hold` outlasts its `group_wait`.", indent="  "
                 )
-            if one["warning"]:
-                render.paragraph(f"warning: {one['warning']}", indent="  ")
-    return exit_codes.DONE if complete and all(one["resolved"] for one in results) else exit_codes.ERROR
-
-
-def _from_every_controller(context: ClientContext, request: api.Trial) -> tuple[list[Any], bool]:
-    """The results, and whether every controller that was asked has sent its test."""
-    answers = ask_all(context, api.NOTIFY_TEST, request, at_standby=api.NOTIFY_TEST_HERE)
-    for name, stop in answers.failures.items():
-        render.print_message(f"controller {name} was not tested: {stop.sentence}")
-    for one in answers.unasked:
-        why = "it is silent" if one["state"] == "silent" else "no address of the client file reaches it"
-        render.print_message(f"controller {name_of(one)} was not tested: {why}")
-    results = [
-        {**one, "controller": name} if answers.several else one
-        for name, rows in answers.results.items()
-        for one in rows
-    ]
-    return results, not answers.failures
-
-
-def _from_this_machine(place: Place, request: api.Trial) -> list[Any]:
-    """By the controller of the state directory, or without one."""
-    shared = noted_address(place.state) is not None
-    try:
-        answer = ask_controller(
-            place.state, message_of(api.NOTIFY_TEST_HERE if shared else api.NOTIFY_TEST, request)
-        )
-    except Unreachable:
-        render.print_message("no controller answers: this command sends the test itself")
-        return _from_here(place, request.name, request.hold_s)
-    if shared:
-        render.print_message("only this machine's controller was tested; with a client file, all of them are")
-    return list(answer["results"])
-
-
-def _from_here(place: Place, name: str, hold_s: float) -> list[Any]:
-    import asyncio
-
-    from failover.cli.policy_source import policy_of
-    from failover.controller.clock import SystemClock
-    from failover.controller.notifications.trial import send_trials
-    from failover.notifiers.sender import NetworkSender
-
-    clock, policy = SystemClock(), policy_of(place).policy
-    return asyncio.run(
-        send_trials(policy, NetworkSender(clock), clock, name=name, actor=actor(), hold_s=hold_s)
-    )
+            if row["warning"]:
+                render.paragraph(f"warning: {row['warning']}", indent="  ")

@@ -3,12 +3,9 @@
 from collections.abc import Iterator
 from typing import Any
 
-from failover.cli import exit_codes, render
-from failover.cli.directories import Place
-from failover.cli.exit_codes import Stop
+from failover.cli import render
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.object_names import object_name
-from failover.store.reader import has_store
 
 Row = dict[str, Any]
 
@@ -53,21 +50,7 @@ def show_objects(plan: Row, output: render.Format) -> None:
         render.line()
 
 
-def show_owed(place: Place, applications: list[str], output: render.Format) -> None:
-    """Show the objects that clusters still have to get or lose, by the latest status."""
-    if place.remote is None and not has_store(place.state):
-        raise Stop(
-            exit_codes.ERROR, f"there is nothing in {place.state} yet: `failover run` has not run there"
-        )
-    with place.reader() as reader:
-        status = reader.document("status") or {}
-    members = _members(place)
-    found = [
-        row
-        for row in status.get("owed", ())
-        if (not applications or row["application"] in applications)
-        and (members is None or row["cluster"] in members)
-    ]
+def write_pending(found: list[Row], output: render.Format) -> None:
     if render.data(found, output):
         return
     rows = [
@@ -82,19 +65,6 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
     render.table(["CLUSTER", "APPLICATION", "OBJECT", "OWED"], rows)
     for row in found:
         render.paragraph(row["sentence"])
-
-
-def _members(place: Place) -> frozenset[str] | None:
-    """The clusters of the policies as they are now: the status may be older. None if the folder does not tell."""
-    from failover.model.errors import PolicyError
-    from failover.policy import load
-
-    if place.is_pushed:
-        return None
-    try:
-        return frozenset(str(entry.name) for entry in load(place.policies).policy.fleet.clusters)
-    except PolicyError:
-        return None
 
 
 def _document(part: Row) -> Row:

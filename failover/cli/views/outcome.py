@@ -7,7 +7,7 @@ from failover.cli.render import print_message
 from failover.execution.guards.rules import unexplained_overrides
 
 if TYPE_CHECKING:
-    from failover.model.ports import StoreReader
+    pass
 
 Row = dict[str, Any]
 
@@ -25,17 +25,6 @@ HEADS = {
 WARNINGS_NAMED = 5
 
 
-def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
-    """The outcome of a run by its journal entries, as plain data."""
-    from failover.controller.status.run_rows import outcome_row
-    from failover.execution.runs.fold import fold
-    from failover.execution.runs.outcome import outcome_of
-    from failover.store.status_reading import entries_in
-
-    (run,) = fold(entries_in(reader, run=name)).values()
-    return outcome_row(outcome_of(run.plan, run, strict=strict))
-
-
 def tell_outcome(outcome: Row, *, head: str = "") -> int:
     """Write the warnings, then one last line with what is missing. Returns the exit code. `head`: replaces its first words."""
     warnings, state = outcome["warnings"], outcome["state"]
@@ -51,17 +40,3 @@ def tell_outcome(outcome: Row, *, head: str = "") -> int:
         then = f". Next: {remedy}`{outcome['next_command']}`" if outcome["next_command"] else ""
         print_message(f"{f'{head}: ' if head else ''}{outcome['summary']}{then}")
     return CODES.get(state, exit_codes.ERROR)
-
-
-def end_of_run(reader: "StoreReader", name: str, *, verb: str, strict: bool) -> int:
-    """Say how a run ended. Returns the exit code; an aborted run is a success for `failover abort`."""
-    outcome = outcome_of_run(reader, name, strict=strict)
-    if verb == "abort" and outcome["state"] == "aborted":
-        print_message(f"run {name}: aborted")
-        return exit_codes.DONE
-    if outcome["state"] == "halted":  # the follower has said how to go on
-        return exit_codes.PARTIAL
-    code = tell_outcome(outcome, head=f"run {name}: {HEADS.get(outcome['state'], outcome['state'])}")
-    if not outcome["summary"]:
-        print_message(f"run {name}: {outcome['state']}")
-    return code

@@ -1,33 +1,21 @@
 """`failover policy suggest`: prints the edits that bring the policy's workloads up to date, as comments and a patch."""
 
 import difflib
-import os
-from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from failover.cli import render
-from failover.cli.client.sending import command
-from failover.cli.directories import Place
-from failover.cli.policy_source import fetch_policy
-from failover.model import api
 from failover.model.codec import from_newer
 from failover.model.ids import ApplicationName
 from failover.model.policy_update import PolicyUpdate, UpdateKind
 from failover.model.text import some
-from failover.policy import load
 from failover.policy.workload_edits import EditedApplication, edit_file
 
 NO_LAST_NEWLINE = "\n\\ No newline at end of file\n"
 COLOURS = {"-": render.Colour.RED, "+": render.Colour.GREEN}
 
 
-def suggest(place: Place, application: str, output: render.Format) -> None:
-    """The controller compares the clusters with the policy in force. The patch is for the person's folder, if there is one."""
-    answer = command(place, api.POLICY_SUGGEST, api.OfApplication(application=application), read_only=True)
-    found = suggestions(answer, _files(place) if answer["updates"] else {})
-    if render.data(found, output):
-        return
+def write_suggestions(found: Mapping[str, Any]) -> None:
     for sentence in found["unknown"]:
         render.line(f"# {sentence}")
     for row in found["applications"]:
@@ -39,19 +27,6 @@ def suggest(place: Place, application: str, output: render.Format) -> None:
     if not found["applications"]:
         known = " in what could be read" if found["unknown"] else ""
         render.line(f"# No workload is missing or unlisted{known}.")
-    for sentence in _next_steps(place, found):
-        render.print_message(sentence)
-
-
-def _files(place: Place) -> Mapping[str, str]:
-    """The texts of the policy files, by their paths in the policy directory."""
-    if not place.has_folder:
-        return fetch_policy(place).bundle.files
-    root = place.policies if place.policies.is_dir() else place.policies.parent
-    return {
-        os.path.relpath(Path(file), root): text
-        for file, text in load(place.policies, elsewhere=True).texts.items()
-    }
 
 
 def suggestions(answer: Mapping[str, Any], files: Mapping[str, str]) -> dict[str, Any]:
@@ -110,14 +85,3 @@ def _sentence(update: PolicyUpdate, *, kept: bool) -> str:
         UpdateKind.REMOVE: f"remove: {ref} exists in no cluster",
         UpdateKind.DEPLOY: f"{ref} exists in no cluster, and comes from the manifests: `failover deploy {update.application}`",
     }[update.change]
-
-
-def _next_steps(place: Place, found: Mapping[str, Any]) -> Iterator[str]:
-    changes = {one["change"] for row in found["applications"] for one in row["changes"]}
-    if found["patch"]:
-        folder = place.policies if place.has_folder else "DIRECTORY"
-        yield f"Nothing was changed. Edit these lines, or pipe this output into `patch -p0 -d {folder}`."
-    if changes & {UpdateKind.ADD, UpdateKind.RENAME}:
-        yield "A new name needs the permission to scale it: after the edit, run `failover join` again for its clusters."
-    if place.is_pushed and changes - {UpdateKind.DEPLOY}:
-        yield "`failover policy push` puts the edited files in force."

@@ -1,14 +1,9 @@
-"""`failover probe`: runs every probe once from this machine, and shows the results."""
+"""Shows the results of `failover probe`."""
 
-import asyncio
+from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client.sending import command
-from failover.cli.directories import Place
-from failover.cli.policy_source import policy_of
-from failover.model import api
 from failover.model.observation import Outcome, Signal
-from failover.policy import load_directory
 
 COLUMNS = {
     "SUBJECT": "subject",
@@ -20,17 +15,8 @@ COLUMNS = {
 }
 
 
-def probe_all(place: Place, output: render.Format) -> int:
-    """Returns the exit code: 3 where something does not answer."""
-    if place.remote is not None and not place.named:
-        found = command(place, api.PROBE, api.Nothing())
-        render.print_message("the controller has probed, from its own machine")
-    else:
-        from failover.controller.probe_round import probe_round
-
-        found = asyncio.run(
-            probe_round(load_directory(place.policies) if place.named else policy_of(place).policy)
-        )
+def write_probes(found: dict[str, Any], output: render.Format) -> int:
+    """Returns the exit code."""
     rows, problems = found["results"], found["problems"]
     for sentence in problems:
         render.print_message(sentence)

@@ -1,20 +1,10 @@
-"""Shows the way back of an old writer that a person clones anew: the commands for that, and its progress."""
+"""Shows the commands with which a person clones an old writer anew."""
 
-import time
 from typing import Any
 
-from failover.cli import exit_codes, render
-from failover.cli.directories import Place
-from failover.cli.exit_codes import Stop
+from failover.cli import render
 from failover.cli.refusals import stop_for
-from failover.cli.views.databases import database_named
-from failover.cli.views.status import read_status
 from failover.model.reasons import SHELL_PROMPT
-from failover.status.database_rows import Database, Member
-from failover.status.database_texts import role_text
-from failover.status.times import is_current
-
-EVERY_S = 2.0
 
 
 def show_commands(answer: dict[str, Any], output: render.Format) -> None:
@@ -35,57 +25,3 @@ def show_commands(answer: dict[str, Any], output: render.Format) -> None:
             render.line(f"    {line}")
         else:
             render.paragraph(line, indent="  ")
-
-
-def is_cloned_by_hand(place: Place, name: str, cluster: str) -> bool:
-    findings = database_named(read_status(place), name)["findings"]
-    commands = (line for one in findings if cluster in ("", one["member"]) for line in one["commands"])
-    return any("--print-commands" in line for line in commands)
-
-
-def watch_member(place: Place, name: str, cluster: str) -> int:
-    """Prints each change until the member follows the writer. `cluster`: "" for the one old writer. Returns the exit code."""
-    cluster, told = _old_writer(database_named(read_status(place), name), cluster), ""
-    try:
-        while True:
-            try:
-                status = read_status(place)
-            except Stop as stop:
-                text = f"the status cannot be read: {stop.sentence}"
-            else:
-                database = database_named(status, name)
-                member = _member(database, cluster)
-                if is_current(status) and member["follows"] and not member["deposed"]:
-                    render.line(f"{cluster} follows the writer of {name} at {database['writer']}")
-                    return exit_codes.DONE
-                seen = ": ".join(
-                    filter(None, (f"{cluster} is {role_text(database, member)}", member["detail"]))
-                )
-                text = seen if is_current(status) else "no controller is acting"
-            if text != told:
-                render.print_message(f"{time.strftime('%H:%M:%S', time.gmtime())}  {(told := text)}")
-            time.sleep(EVERY_S)
-    except KeyboardInterrupt:
-        render.print_message(f"\nThe controller keeps watching: `failover database status {name}`.")
-        return exit_codes.INTERRUPTED
-
-
-def _old_writer(database: Database, cluster: str) -> str:
-    deposed = [one["cluster"] for one in database["members"] if one["deposed"]]
-    if not cluster and len(deposed) != 1:
-        raise Stop(
-            exit_codes.USAGE,
-            f"{database['name']} has {len(deposed)} old writers: name the member by --member",
-        )
-    if cluster == database["writer"]:
-        raise Stop(exit_codes.USAGE, f"{cluster} is the writer of {database['name']}, so it follows nobody")
-    return cluster or deposed[0]
-
-
-def _member(database: Database, cluster: str) -> Member:
-    members = {one["cluster"]: one for one in database["members"]}
-    if cluster not in members:
-        raise Stop(
-            exit_codes.USAGE, f"{database['name']} has no member at {cluster!r}; it has {', '.join(members)}"
-        )
-    return members[cluster]

@@ -1,8 +1,13 @@
-"""`failover simulate --scenario`: plays a scripted scenario, and shows its story and whether it went as expected."""
+"""Shows the story of a scripted scenario, and whether it went as expected."""
 
 import textwrap
+from typing import TYPE_CHECKING
 
 from failover.cli import exit_codes, render
+
+if TYPE_CHECKING:
+    from failover.lab.simulation.scenario_file import Script
+    from failover.lab.simulation.scenario_player import Staged
 
 TELLING = (
     "fault ",
@@ -18,13 +23,8 @@ TELLING = (
 WIDTH = 120
 
 
-def scenario(name: str, *, log: bool, output: render.Format) -> int:
-    """Play it; returns 1 where an expectation does not hold or an oracle found a violation."""
-    from failover.lab.simulation.scenario_file import load_script
-    from failover.lab.simulation.scenario_player import stage
-
-    script = load_script(name)
-    result = stage(script)
+def show_scenario(name: str, script: "Script", result: "Staged", *, log: bool, output: render.Format) -> int:
+    """Returns the exit code."""
     unmet = [f"at {second:g} s: {sentence}" for second, sentence in result.unmet]
     violations = [str(item) for item in result.violations]
     found = {
@@ -63,19 +63,6 @@ def scenario(name: str, *, log: bool, output: render.Format) -> int:
             f"{result.lost_at_least:.1%}"
         )
     return exit_codes.DONE if result.holds else exit_codes.ERROR
-
-
-def list_scenarios(output: render.Format) -> None:
-    """Every scenario, with the first sentence of its story."""
-    from failover.lab.simulation.scenario_file import known_scripts
-
-    rows = [[name, _first_words(script.story)] for name, script in known_scripts().items()]
-    if not render.data([dict(zip(("scenario", "story"), row, strict=True)) for row in rows], output):
-        render.table(["SCENARIO", "STORY"], rows, wide=True)
-
-
-def _first_words(story: str) -> str:
-    return textwrap.shorten(" ".join(story.split()), 100, placeholder=" …")
 
 
 def _telling(lines: list[str]) -> list[str]:

@@ -1,94 +1,20 @@
-"""`failover simulate`: plays seeds in simulated fleets, and shows what failed and what was covered."""
+"""Shows what failed in simulated seeds, and what they covered."""
 
-from collections.abc import Iterable
 from heapq import merge
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from failover.cli import exit_codes, render
-from failover.cli.exit_codes import Stop
-from failover.cli.suggestions import no_such
 
 if TYPE_CHECKING:
     from failover.lab.simulation.findings import Violation
     from failover.lab.simulation.player import Result
-    from failover.lab.simulation.saved_seed import Story
     from failover.lab.simulation.sweep import Sweep
     from failover.lab.simulation.unfixed import Unfixed
-
-SEEDS_MAX = 1_000_000
 NAMED = 12
 """The most uncovered items that are named: a small sweep leaves many uncovered."""
-OPTIONS_TOGETHER = {
-    "scenario": {"log"},
-    "story": {"log", "shrink", "save"},
-    "seed": {"faults", "log", "shrink", "save", "hours"},
-    "seeds": {"faults", "processes", "marks", "hours", "digests", "unfixed"},
-}
-"""By the option that says what is played: which others mean something with it. Without any of them it is `--seeds`."""
 
 
-def check_together(**asked: Any) -> None:
-    """Whether what was asked for belongs together: nothing is left out in silence. Raises Stop (64)."""
-    given = [name for name, value in asked.items() if value or (name == "seed" and value is not None)]
-    played = next((name for name in OPTIONS_TOGETHER if name in given), "seeds")
-    strange = [f"--{name}" for name in given if name not in {played, *OPTIONS_TOGETHER[played]}]
-    if strange:
-        raise Stop(exit_codes.USAGE, f"{', '.join(strange)} would mean nothing with --{played}; leave it out")
-
-
-def simulate(
-    seeds: str,
-    seed: int | None,
-    faults: list[str],
-    *,
-    log: bool,
-    shrink: bool,
-    save: Path | None,
-    processes: int,
-    marks: bool,
-    hours: float,
-    digests: Path | None,
-    unfixed: Path | None,
-    output: render.Format,
-) -> int:
-    """Play seeds, each for so many `hours` (0: some minutes).
-
-    Returns 1 for a finding that the list `unfixed` does not name, or, if `marks` are asked for, something was met too seldom.
-    """
-    from failover.lab.simulation.faults import FAULTS
-    from failover.lab.simulation.sweep import sweep
-
-    for name in faults:
-        if name not in FAULTS:
-            raise Stop(exit_codes.USAGE, _no_fault(name, FAULTS))
-    if (shrink or save) and hours:
-        raise Stop(exit_codes.USAGE, "--shrink and --save are for short stories; leave --hours away")
-    if seed is not None:
-        return _one(seed, faults, log=log, shrink=shrink, save=save, hours=hours, output=output)
-    wanted, known, told = _range(seeds), _read_unfixed(unfixed), 0
-
-    def progress(so_far: "Sweep", total: int) -> None:
-        nonlocal told
-        for one in so_far.failed[told:]:
-            render.print_message(f"FAILED seed {one.seed}: {_with_class(one.violations[0])}")
-        told = len(so_far.failed)
-        if so_far.seeds % max(1, total // 20) == 0 or so_far.seeds == total:
-            render.print_message(f"{so_far.seeds} of {total} seeds, {told} failed")
-
-    found = sweep(
-        wanted, only=faults, least_s=_least_s(hours), processes=processes or None, progress=progress
-    )
-    if digests is not None:
-        _write_digests(digests, found.digests)
-    summary = _summary(found, known, faults, hours)
-    if not render.data(summary, output):
-        _show_sweep(summary)
-    failed = any(not one["unfixed"] for one in summary["failed"])
-    return exit_codes.ERROR if failed or (marks and found.below_the_mark()) else exit_codes.DONE
-
-
-def _summary(found: "Sweep", known: "Unfixed", faults: list[str], hours: float) -> dict[str, Any]:
+def sweep_summary(found: "Sweep", known: "Unfixed", faults: list[str], hours: float) -> dict[str, Any]:
     return {
         "seeds": found.seeds,
         "logs": found.digest,
@@ -126,55 +52,8 @@ def _finding(one: "Violation") -> dict[str, Any]:
     }
 
 
-def _with_class(one: "Violation") -> str:
+def with_class(one: "Violation") -> str:
     return f"{one} [{one.harm.words}]"
-
-
-def _read_unfixed(path: Path | None) -> "Unfixed":
-    from failover.lab.simulation.unfixed import Unfixed, UnfixedError, read_unfixed
-
-    try:
-        return read_unfixed(path) if path is not None else Unfixed()
-    except OSError as error:
-        raise Stop(exit_codes.USAGE, f"--unfixed {path}: {error.strerror or error}") from None
-    except UnfixedError as error:
-        raise Stop(exit_codes.USAGE, f"--unfixed {path}: {error}") from None
-
-
-def list_faults(output: render.Format) -> None:
-    """Every kind of fault, by area."""
-    from failover.lab.simulation.faults import FAULTS
-    from failover.lab.simulation.faults.scripted import SCRIPTED
-
-    rows = [[item.area, item.name, f"{item.longest_s:g} s"] for item in FAULTS.values()]
-    rows += [[item.area, item.name, "as scripted"] for item in SCRIPTED.values()]
-    if not render.data([dict(zip(("area", "fault", "longest"), row, strict=True)) for row in rows], output):
-        render.table(["AREA", "FAULT", "LASTS AT MOST"], sorted(rows), wide=True)
-
-
-def _no_fault(name: str, faults: Iterable[str]) -> str:
-    """Why this kind cannot be drawn."""
-    from failover.lab.simulation.faults.scripted import SCRIPTED
-
-    if name in SCRIPTED:
-        return f"{name} belongs to scenarios, which say when it comes: no seed draws it (see --scenario)"
-    return f"{no_such('fault', name, faults)}; `failover simulate --list-faults` shows all"
-
-
-def _range(text: str) -> range:
-    first, dots, last = text.partition("..")
-    if not first.isdigit() or (dots and not last.isdigit()):
-        raise Stop(exit_codes.USAGE, f"--seeds takes A..B, not {text!r}")
-    found = range(int(first), int(last) + 1) if dots else range(1, int(first) + 1)
-    if not 0 < len(found) <= SEEDS_MAX:
-        raise Stop(exit_codes.USAGE, f"--seeds {text}: between 1 and {SEEDS_MAX} seeds")
-    return found
-
-
-def _least_s(hours: float) -> float:
-    from failover.lab.simulation.player import LEAST_S
-
-    return max(LEAST_S, hours * 3600)
 
 
 def _replay(seed: int, faults: list[str], hours: float) -> str:
@@ -184,74 +63,7 @@ def _replay(seed: int, faults: list[str], hours: float) -> str:
     )
 
 
-def _one(
-    seed: int,
-    faults: list[str],
-    *,
-    log: bool,
-    shrink: bool,
-    save: Path | None,
-    hours: float,
-    output: render.Format,
-) -> int:
-    from failover.lab.simulation.player import play, schedule_of
-
-    result = play(seed, schedule_of(seed, only=faults), least_s=_least_s(hours), only=faults, tell=True)
-    return _show_one(_shrink_and_save(result, shrink=shrink, save=save), log=log, output=output)
-
-
-def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about: str = "") -> "Result":
-    """Returns the result of the fewest faults that keep the worst finding, if `shrink` asks for that."""
-    from failover.lab.simulation.fleet import SHAPES
-    from failover.lab.simulation.player import play
-    from failover.lab.simulation.saved_seed import story_of
-    from failover.lab.simulation.sweep import shrink as fewest
-
-    if shrink and not result.violations:
-        render.print_message(f"seed {result.seed} holds: there is nothing to shrink")
-    elif shrink:
-        shape = SHAPES[result.shape]
-        schedule = fewest(result.seed, result.schedule, result.violations[0], shape)
-        result = play(result.seed, schedule, shape=shape, tell=True)
-    if save is not None:
-        about = about or (str(result.violations[0]) if result.violations else "")
-        _save(save, story_of(result, result.schedule, about))
-    return result
-
-
-def story(path: Path, *, log: bool, shrink: bool, save: Path | None, output: render.Format) -> int:
-    """Play a saved seed. Returns 1 if the judge or an oracle found something."""
-    from failover.lab.simulation.saved_seed import StoryError, read_story
-
-    try:
-        found = read_story(path)
-    except OSError as error:
-        raise Stop(exit_codes.USAGE, f"--story {path}: {error.strerror or error}") from None
-    except StoryError as error:
-        raise Stop(exit_codes.USAGE, f"--story {path}: {error}") from None
-    result = _shrink_and_save(found.play(tell=True), shrink=shrink, save=save, about=found.about)
-    return _show_one(result, log=log, output=output)
-
-
-def _save(path: Path, story: "Story") -> None:
-    from failover.lab.simulation.saved_seed import write_story
-
-    try:
-        write_story(path, story)
-    except OSError as error:
-        raise Stop(exit_codes.USAGE, f"--save {path}: {error.strerror or error}") from None
-
-
-def _write_digests(path: Path, digests: list[str]) -> None:
-    """One line a seed: its number and the digest of its log."""
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text("".join(f"{line}\n" for line in digests))
-    except OSError as error:
-        raise Stop(exit_codes.ERROR, f"--digests {path}: {error.strerror or error}") from None
-
-
-def _show_one(result: "Result", *, log: bool, output: render.Format) -> int:
+def show_seed(result: "Result", *, log: bool, output: render.Format) -> int:
     found = {
         "seed": result.seed,
         "fleet": result.shape,
@@ -284,11 +96,11 @@ def _show_one(result: "Result", *, log: bool, output: render.Format) -> int:
             f"{len(result.violations) or 'no'} violation{'s' if len(result.violations) > 1 else ''}"
         )
         for one in result.violations:
-            render.line(f"VIOLATION {_with_class(one)}")
+            render.line(f"VIOLATION {with_class(one)}")
     return exit_codes.ERROR if result.violations else exit_codes.DONE
 
 
-def _show_sweep(summary: dict[str, Any]) -> None:
+def show_sweep(summary: dict[str, Any]) -> None:
     for name in ("fleets", "runs", "steps", "verdicts", "refusals", "checks"):
         cells = ", ".join(f"{key} {count}" for key, count in summary["coverage"][name].items())
         render.line(f"{name}: {cells}")

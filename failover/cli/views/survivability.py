@@ -4,21 +4,11 @@ from collections.abc import Iterator
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client.sending import command
-from failover.cli.directories import Place
 from failover.cli.views.journal_text import workload
-from failover.model import api
 from failover.model.text import counted, some
 
 SHOWN = 3
 ANSWERS = {True: "yes", False: "NO", None: "unknown"}
-
-
-def survivability(place: Place, domains: list[str], *, pairs: bool, output: render.Format) -> int:
-    """Ask, show, and return the exit code."""
-    return show(
-        command(place, api.SURVIVABILITY, api.Surviving(domains=domains, pairs=pairs), read_only=True), output
-    )
 
 
 def show(found: dict[str, Any], output: render.Format) -> int:

@@ -1,48 +1,13 @@
-"""Shows DNS zones for `dns status`, `dns verify` and `dns history`.
+"""Shows DNS zones for `dns status`, `dns verify` and `dns history`."""
 
-On the controller's machine it asks the providers itself, and needs no controller.
-"""
-
-import asyncio
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
-from functools import partial
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.cli.client.sending import command
-from failover.cli.directories import Place
-from failover.cli.policy_source import policy_of
-from failover.cli.views.journal_reading import journal_state, newest_first
-from failover.cli.zone_requests import local_document
-from failover.controller.zone_checks import Decided, zone_status, zone_verification
-from failover.model import api
 from failover.model.codec import to_plain
-from failover.model.dns_names import absolute_name
-from failover.model.errors import PolicyError, UsageError
 from failover.model.journal import EffectRecorded, IntentRecorded, JournalEntry
 from failover.model.text import without_name
-from failover.store.errors import NoStore
-
-
-def _rows(place: Place, route: api.Route[api.Zones], zones: Sequence[str]) -> list[dict[str, Any]]:
-    """A remote client has no keys, so the controller asks for it."""
-    if place.remote is not None:
-        return list(command(place, route, api.Zones(zones=list(zones)))["results"])
-    check = zone_status if route is api.ZONE_STATUS else zone_verification
-    return asyncio.run(
-        check(policy_of(place).policy, zones, lambda: _decided(place), partial(local_document, place))
-    )
-
-
-def _decided(place: Place) -> Decided:
-    """A journal that is missing or damaged is no error here."""
-    try:
-        with place.reader() as reader:
-            return Decided(runs=tuple(journal_state(reader).runs.values()))
-    except NoStore as error:
-        return Decided(unknown=f"what runs decided is not known, only what the primary holds: {error}")
 
 
 def _tell_unknown(rows: Sequence[dict[str, Any]]) -> None:
@@ -50,9 +15,8 @@ def _tell_unknown(rows: Sequence[dict[str, Any]]) -> None:
         render.print_message(rows[0]["drift_unknown"])
 
 
-def show_status(place: Place, zones: Sequence[str], output: render.Format) -> int:
-    """One row a zone, then every problem. Exit 3 where something is wrong."""
-    rows = _rows(place, api.ZONE_STATUS, zones)
+def write_zones(rows: list[dict[str, Any]], output: render.Format) -> int:
+    """Returns the exit code."""
     if not render.data(rows, output):
         render.table(
             ["ZONE", "PROVIDER", "APEX", "NAMES", "FENCES", "CAN", "QUOTA LEFT", "STATE"],
@@ -115,13 +79,8 @@ def _quota_left(quotas: Sequence[dict[str, Any]] | None) -> str:
     return ", ".join(f"{item['left']} of {item['limit']} {item['what']}" for item in quotas) or "-"
 
 
-def show_verification(place: Place, zones: Sequence[str], output: render.Format) -> int:
-    """Compare each server with the primary, one row a server, and the primary with the runs in the journal.
-
-    LAG is how long after a change the server was first seen to serve it, in the last run that checked.
-    Exit 3 where one that answers differs, or none answers, or the primary has drifted.
-    """
-    found = _rows(place, api.ZONE_VERIFY, zones)
+def write_servers(found: list[dict[str, Any]], output: render.Format) -> int:
+    """Returns the exit code."""
     if not render.data(found, output):
         rows = [
             (
@@ -159,45 +118,13 @@ def _lag(item: dict[str, Any]) -> str:
     return "-" if item["lag_s"] is None else f"{item['lag_s']:.2f} s"
 
 
-def show_history(place: Place, name: str, limit: int, output: render.Format) -> None:
-    """Newest last. Raises UsageError for a name that is neither in the journal nor a zone or a name of the policies."""
-    rows, known = list[dict[str, Any]](), set[str]()
-    with place.reader() as reader:
-        for row in _record_changes(newest_first(reader)):
-            places = (_bare_name(row["name"]), row["zone"])
-            known.update(places)
-            if not name or _bare_name(name) in places:
-                rows.append(row)
-                if len(rows) == limit:
-                    break
-    if name and not rows:
-        _refuse_unknown(place, name, known)
-    rows.reverse()
+def write_record_changes(rows: list[dict[str, Any]], output: render.Format) -> None:
     if not render.data(rows, output):
         render.table(
             ["AT", "ZONE", "NAME", "TYPE", "BEFORE", "AFTER", "RUN", "EPOCH", "BY", "RESULT"],
             [tuple(row.values()) for row in rows],
             optional=("EPOCH", "BY", "TYPE", "RUN", "ZONE"),
             wide=output is render.Format.WIDE,
-        )
-
-
-def _bare_name(name: str) -> str:
-    return absolute_name(name).rstrip(".")
-
-
-def _refuse_unknown(place: Place, name: str, journaled: set[str]) -> None:
-    """Raise UsageError if neither the policies nor the journal have this zone or name. One in the policies has no changes yet."""
-    zones: set[str] = set()
-    names: set[str] = set()
-    with suppress(PolicyError):  # the journal outlives its policies
-        policy = policy_of(place).policy
-        zones = {str(zone.name) for zone in policy.zones}
-        names = {_bare_name(item.name) for application in policy.applications for item in application.dns}
-    if _bare_name(name) not in zones | names | journaled:
-        listed = ", ".join(sorted(zones | {item for item in journaled if "." not in item})) or "none"
-        raise UsageError(
-            f"there is no zone or name {name!r}, in the policies or in the journal; zones are {listed}"
         )
 
 
@@ -215,7 +142,7 @@ def _values_with_weights(held: dict[str, Any] | None) -> list[str]:
     return [f"{value} ({weight})" for value, weight in zip(held["values"], weights, strict=True)]
 
 
-def _record_changes(entries: Iterable[JournalEntry]) -> Iterator[dict[str, Any]]:
+def record_change_rows(entries: Iterable[JournalEntry]) -> Iterator[dict[str, Any]]:
     """A row for each changed record set. The entries come newest first, so a result is known before its intent."""
     became: dict[tuple[str, str], str] = {}
     for entry in entries:

@@ -7,6 +7,7 @@ A third of the seeds play three controllers that are the only vantages. The othe
 from dataclasses import dataclass, replace
 from random import Random
 
+from failover.model.drills import Drill, How
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import (
     ApplicationName,
@@ -401,3 +402,19 @@ def _name(application: str, clusters: tuple[ClusterName, ...]) -> DNSName:
     return DNSName(
         name=f"{application}.{APEX}", zone=ZONE, record_type=RecordType.A, ttl=TTL_S, clusters=clusters
     )
+
+
+def with_drill(policy: Policy, seed: int) -> Policy:
+    """The north has a single writer, so only `shop` can leave it."""
+    dice = Random(f"drill/{seed}")  # noqa: S311 - reproducible, not secret
+    whole = bool(policy.databases) or dice.random() < 0.5
+    regions = ["south", "west", *(["north"] * (not whole or bool(policy.databases)))]
+    drill = Drill(
+        name="monthly",
+        domains=tuple(f"region/{name}" for name in dice.sample(regions, len(regions))),
+        how=How.REGION if whole else How.APPLICATION,
+        applications=() if whole else (ApplicationName("shop"),),
+        databases=tuple(one.name for one in policy.databases if dice.random() < 0.7),
+        hold_s=dice.choice((10.0, 30.0, 90.0)),
+    )
+    return replace(policy, drills=(drill,))

@@ -21,7 +21,6 @@ from . import trace
 from .controller_processes import ControllerProcess
 from .databases.policy import with_database
 from .databases.truth import database_of
-from .drills import with_drill
 from .fault_layers import AttributeOverrides, Layers
 from .fleet import (
     API,
@@ -43,6 +42,7 @@ from .fleet import (
     Shape,
     add_timetable,
     build_policy,
+    with_drill,
 )
 from .manifest_folder import ManifestFolder
 from .simulated_receivers import failing_receivers

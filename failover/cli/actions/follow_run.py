@@ -1,15 +1,23 @@
 """Follows a run: shows its progress until it ends, halts, or loses its controller."""
 
-import time
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from failover.cli import clock, exit_codes
+from failover.cli import exit_codes
+from failover.cli.render import print_message
+from failover.cli.views.outcome import HEADS, Row, tell_outcome
+
+if TYPE_CHECKING:
+    from failover.model.ports import StoreReader
+
+
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from failover.cli import clock
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.render import print_message
 from failover.cli.views.journal_text import JournalFormatter
-from failover.cli.views.outcome import end_of_run
 
 if TYPE_CHECKING:
     from failover.model.ports import StoreReader
@@ -140,3 +148,28 @@ def _no_controller(run: str, leader: dict[str, Any] | None) -> str:
         return f"no controller is active: {stands_still(run)}"
     word = "is dead" if leader["gone"] else "does not renew its lease"
     return f"controller {leader['holder']} (process {leader['process']}) {word}: {stands_still(run)}"
+
+
+def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
+    """The outcome of a run by its journal entries, as plain data."""
+    from failover.controller.status.run_rows import outcome_row
+    from failover.execution.runs.fold import fold
+    from failover.execution.runs.outcome import outcome_of
+    from failover.store.status_reading import entries_in
+
+    (run,) = fold(entries_in(reader, run=name)).values()
+    return outcome_row(outcome_of(run.plan, run, strict=strict))
+
+
+def end_of_run(reader: "StoreReader", name: str, *, verb: str, strict: bool) -> int:
+    """Say how a run ended. Returns the exit code; an aborted run is a success for `failover abort`."""
+    outcome = outcome_of_run(reader, name, strict=strict)
+    if verb == "abort" and outcome["state"] == "aborted":
+        print_message(f"run {name}: aborted")
+        return exit_codes.DONE
+    if outcome["state"] == "halted":  # the follower has said how to go on
+        return exit_codes.PARTIAL
+    code = tell_outcome(outcome, head=f"run {name}: {HEADS.get(outcome['state'], outcome['state'])}")
+    if not outcome["summary"]:
+        print_message(f"run {name}: {outcome['state']}")
+    return code

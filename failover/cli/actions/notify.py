@@ -1,0 +1,69 @@
+"""`failover notify test`: has every controller send a test, or sends it from here."""
+
+from typing import Any
+
+from failover.cli import exit_codes, render
+from failover.cli.client.client_file import ClientContext
+from failover.cli.client.sending import Unreachable, ask_controller, message_of
+from failover.cli.directories import Place, actor
+from failover.cli.every_controller import ask_all
+from failover.cli.views.notify import write_trials
+from failover.model import api
+from failover.status.of_controllers import name_of
+from failover.store.address import noted_address
+
+
+def try_notifiers(place: Place, name: str, *, hold_s: float, output: render.Format) -> int:
+    """Returns the exit code."""
+    request, complete = api.Trial(name=name, hold_s=hold_s), True
+    if place.remote is not None:
+        results, complete = _from_every_controller(place.remote, request)
+    else:
+        results = _from_this_machine(place, request)
+    write_trials(results, hold_s, output)
+    return exit_codes.DONE if complete and all(row["resolved"] for row in results) else exit_codes.ERROR
+
+
+def _from_every_controller(context: ClientContext, request: api.Trial) -> tuple[list[Any], bool]:
+    """The results, and whether every controller that was asked has sent its test."""
+    answers = ask_all(context, api.NOTIFY_TEST, request, at_standby=api.NOTIFY_TEST_HERE)
+    for name, stop in answers.failures.items():
+        render.print_message(f"controller {name} was not tested: {stop.sentence}")
+    for row in answers.unasked:
+        why = "it is silent" if row["state"] == "silent" else "no address of the client file reaches it"
+        render.print_message(f"controller {name_of(row)} was not tested: {why}")
+    results = [
+        {**row, "controller": name} if answers.several else row
+        for name, rows in answers.results.items()
+        for row in rows
+    ]
+    return results, not answers.failures
+
+
+def _from_this_machine(place: Place, request: api.Trial) -> list[Any]:
+    """By the controller of the state directory, or without one."""
+    shared = noted_address(place.state) is not None
+    try:
+        answer = ask_controller(
+            place.state, message_of(api.NOTIFY_TEST_HERE if shared else api.NOTIFY_TEST, request)
+        )
+    except Unreachable:
+        render.print_message("no controller answers: this command sends the test itself")
+        return _from_here(place, request.name, request.hold_s)
+    if shared:
+        render.print_message("only this machine's controller was tested; with a client file, all of them are")
+    return list(answer["results"])
+
+
+def _from_here(place: Place, name: str, hold_s: float) -> list[Any]:
+    import asyncio
+
+    from failover.cli.policy_source import policy_of
+    from failover.controller.clock import SystemClock
+    from failover.controller.notifications.trial import send_trials
+    from failover.notifiers.sender import NetworkSender
+
+    clock, policy = SystemClock(), policy_of(place).policy
+    return asyncio.run(
+        send_trials(policy, NetworkSender(clock), clock, name=name, actor=actor(), hold_s=hold_s)
+    )

@@ -1,0 +1,25 @@
+"""`failover probe`: runs every probe once, from this machine or from the controller's."""
+
+import asyncio
+
+from failover.cli import render
+from failover.cli.client.sending import command
+from failover.cli.directories import Place
+from failover.cli.policy_source import policy_of
+from failover.cli.views.probe import write_probes
+from failover.model import api
+from failover.policy import load_directory
+
+
+def probe_all(place: Place, output: render.Format) -> int:
+    """Returns the exit code: 3 where something does not answer."""
+    if place.remote is not None and not place.named:
+        found = command(place, api.PROBE, api.Nothing())
+        render.print_message("the controller has probed, from its own machine")
+    else:
+        from failover.controller.probe_round import probe_round
+
+        found = asyncio.run(
+            probe_round(load_directory(place.policies) if place.named else policy_of(place).policy)
+        )
+    return write_probes(found, output)

@@ -1,0 +1,52 @@
+"""`dns selftest`: asks for a confirmation, and runs the test here or in the controller."""
+
+from functools import partial
+
+from failover.cli import exit_codes, render
+from failover.cli.client.sending import command
+from failover.cli.directories import Place
+from failover.cli.exit_codes import Stop
+from failover.cli.policy_source import policy_of
+from failover.cli.run_plan import confirm
+from failover.cli.views.selftest import write_selftest
+from failover.cli.zone_requests import ask_zone, local_document, may_be_led
+from failover.controller.zone_checks import chosen_zones
+from failover.controller.zone_selftest import selftest
+from failover.dnszones.switches.zone import vendor_of
+from failover.model import api
+from failover.model.records import CAPABILITIES
+from failover.model.scratch_names import scratch_root
+
+
+def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -> int:
+    """Exit 3 where an assumption fails, or could not be seen."""
+    (entry,) = chosen_zones(policy_of(place).policy, [zone])
+    switch = CAPABILITIES[entry.provider].switch
+    restates = switch and vendor_of(entry).restates
+    if restates:
+        render.print_message(
+            f"{zone}: the selftest writes {vendor_of(entry).touched} again. That would undo a change by hand in the same "
+            f"moment{', and a safety rule may refuse other changes for its wait period' * (entry.provider == 'arc')}."
+        )
+    elif not switch:
+        render.print_message(
+            f"{zone}: the selftest creates, changes and deletes records below {scratch_root(entry.apex)} at {entry.provider}, "
+            "and no others. It waits three times for the name servers, which may take minutes."
+        )
+    if restates or not switch:
+        confirm(place, zone, yes=yes, what="begin the selftest")
+    here = partial(selftest, zone=zone, tell=render.print_message, documents=partial(local_document, place))
+    try:
+        if restates and place.remote is None and may_be_led(place):
+            # Only the leader can keep this write apart from its own changes.
+            found = command(place, api.ZONE_SELFTEST, api.OfZone(zone=zone))
+        else:
+            found = ask_zone(place, api.ZONE_SELFTEST, api.OfZone(zone=zone), here)
+    except KeyboardInterrupt:
+        goes_on = (
+            "a selftest that has begun goes on in the controller, and removes its records"
+            if place.remote and not switch
+            else ""
+        )
+        raise Stop(exit_codes.INTERRUPTED, goes_on) from None
+    return write_selftest(zone, found, output)

@@ -1,0 +1,142 @@
+"""Carries out `validate`, `rbac` and `vantage-token`."""
+
+import os
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from failover.cli import exit_codes, render
+from failover.cli.directories import Place
+from failover.cli.exit_codes import Stop
+from failover.cli.policy_source import policy_of, written_policy
+from failover.cli.views.validate import write_validation
+
+if TYPE_CHECKING:
+    from failover.model.policy import Policy
+    from failover.policy import LoadResult
+    from failover.status.document import Status
+
+
+def validate(place: Place, *, live: bool, output: render.Format) -> int:
+    """Check the files, and with `live` the clusters, the zones, and what the vantages of a running controller see.
+
+    Returns the exit code; PolicyError passes through.
+    """
+    from failover.health import expected
+    from failover.kube.built_in_kinds import GeneratedModels
+    from failover.policy import not_looked_at
+    from failover.policy.lint.guards import losses_left_to_people
+    from failover.policy.lint.unprobed import unprobed_notes
+
+    policies = place.policies
+    result = written_policy(
+        place, look_for_files=not place.is_pushed, all_problems=True, kinds=GeneratedModels()
+    )
+    beside = [*result.left_out, *not_looked_at(policies, result.files, result.manifest_folders)]
+    problems = _live_problems(place, result) if live else []
+    found: dict[str, Any] = {
+        "generation": result.policy.generation,
+        "files": [str(path) for path in result.files],
+        "leftOut": [str(item) for item in beside if not item.policy],
+        "warnings": [
+            *(str(item) for item in (*result.warnings, *result.missing)),
+            *(f"{item.file}: warning: {item.reason}" for item in beside if item.policy),
+        ],
+        "notes": unprobed_notes(result.policy),
+        "expected": [*expected(result.policy), *losses_left_to_people(result.policy)],
+        "live": problems,
+        "manifests": _manifests(result),
+    }
+    if not render.data(found, output):
+        write_validation(found, result.policy)
+        if live and all(item["warning"] for item in problems):
+            from failover.controller.live_check import passed_sentence
+
+            checked = policy_of(place) if place.is_pushed else result
+            render.paragraph(f"live: {passed_sentence(checked.policy)}")
+    failed = bool(result.manifest_problems) or any(not item["warning"] for item in problems)
+    return exit_codes.ERROR if failed else exit_codes.DONE
+
+
+def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
+    import asyncio
+
+    from failover.cli.every_controller import live_problems, reported_problems
+    from failover.cli.store_moves import members_of
+    from failover.cli.zone_requests import local_document
+    from failover.controller.live_check import check_live, check_members
+
+    if place.remote is not None:
+        render.print_message("each controller checks clusters and zones for the policy in force")
+        return live_problems(place.remote)
+    result = policy_of(place) if place.is_pushed else result
+    seen = _running_status(place, result.policy)
+    found = asyncio.run(
+        check_live(result.policy, seen, result.manifests.values(), partial(local_document, place))
+    )
+    found += reported_problems(seen.get("controllers", ()) if seen else ())
+    return found + check_members(result.policy, members) if (members := members_of(place.state)) else found
+
+
+def _manifests(result: "LoadResult") -> list[dict[str, Any]]:
+    """A row for each application with manifests. `objects`: None where its files cannot be used."""
+    return [
+        {
+            "application": name,
+            "objects": len(result.manifests[name].objects) if name in result.manifests else None,
+            "problems": [str(item) for item in result.manifest_problems.get(name, ())],
+        }
+        for name in sorted({*result.manifests, *result.manifest_problems})
+    ]
+
+
+def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces: bool = False) -> None:
+    """The manifest on stdout. Namespaces that some clusters lack are named on stderr."""
+    from failover.kube.rbac import manifest, namespaces_elsewhere
+    from failover.model.ids import ClusterName
+
+    result = written_policy(place)
+    policy = result.policy
+    names = [entry.name for entry in policy.fleet.clusters]
+    if cluster and cluster not in names:
+        raise Stop(exit_codes.USAGE, f"the policy has no cluster {cluster!r}; it has {', '.join(names)}")
+    only = ClusterName(cluster) if cluster else None
+    manifests = tuple(result.manifests.values())
+    render.block(
+        manifest(policy, fence=fence, user=user, cluster=only, manifests=manifests, list_all=namespaces)
+    )
+    for application, problems in result.manifest_problems.items():
+        render.print_message(
+            f"nothing here is for the manifests of {application}, which are broken: {problems[0]}"
+        )
+    for name, clusters in ({} if only else namespaces_elsewhere(policy)).items():
+        render.print_message(
+            f"only {', '.join(clusters)} needs the namespace {name}: `--cluster NAME` leaves out what a cluster does not need"
+        )
+
+
+def make_token(file: Path) -> None:
+    """Write a fresh token, mode 0600; print its digest."""
+    from failover.web.tokens import new_token, token_digest
+
+    token = new_token()
+    try:
+        descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
+    except OSError as error:
+        raise Stop(exit_codes.ERROR, f"{file} cannot be written: {error.strerror}") from None
+    with os.fdopen(descriptor, "w") as out:
+        out.write(token + "\n")
+    render.line(token_digest(token))
+    render.print_message(f"the token is in {file}; the line above goes into the policy as tokenSHA256")
+
+
+def _running_status(place: Place, policy: "Policy") -> "Status | None":
+    """The status of a controller that runs with this fleet, or None."""
+    from failover.cli.actions.status import read_status
+    from failover.status.times import is_current
+
+    try:
+        found = read_status(place)
+    except Stop:
+        return None
+    return found if is_current(found) and found["fleet"] == policy.fleet.name else None

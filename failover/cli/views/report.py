@@ -1,0 +1,88 @@
+"""Shows the report of one run."""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from failover.cli import render
+from failover.cli.render import Colour, Coloured
+from failover.cli.views.journal_text import overriding
+from failover.cli.views.status_tables import state_of_run
+from failover.execution.guards.rules import unexplained_overrides
+from failover.execution.runs.phase_names import PHASES
+
+if TYPE_CHECKING:
+    from failover.execution.drills.report import Promise
+
+
+PROBLEMS = {"left_out": "left out", "failures": "failed", "silent_servers": "silent name server"}
+
+
+def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> None:
+    """Write the report for a person."""
+    title = f"run {made['run']}: {made['run_kind']} of {made['domain']}, {state_of_run(made)}"
+    render.paragraph(Coloured(title, Colour.BOLD))
+    reason = f": {made['reason']}" if made["reason"] else ""
+    about = [
+        made["sentence"],
+        f"started by {made['actor']}{overriding(made['overrides'])}{reason}",
+        f"plan {made['plan']}, epoch {made['epoch']}",
+        f"verdict: {made['verdict']}" if made["verdict"] else "",
+    ]
+    for sentence in filter(None, about):
+        render.paragraph(sentence, indent="  ")
+    if promises:
+        render.line("\nwhat clients saw, from the first failure:")
+        write_promises(promises, last=False)
+    render.line()
+    rows = [
+        [key[:-2].replace("_", "-"), _seconds(made["phases"][key]), moments]
+        for key, moments in PHASES.items()
+        if key != "approval_s" or made["phases"].get(key) is not None
+    ]
+    render.table(["PHASE", "SECONDS", "FROM ... TO"], rows)
+    render.line()
+    replicas, records = made["replicas"], made["records"]
+    render.paragraph(
+        f"replicas: {replicas['lost']} lost, {replicas['replaced']} ordered elsewhere, {replicas['ready']} ready"
+    )
+    render.paragraph(f"DNS record sets: {records['changed']} changed, {records['verified']} read back")
+    for key, word in PROBLEMS.items():
+        for text in made[key]:
+            render.paragraph(f"! {word}: {text}")
+    left_out = {text.partition(":")[0] for text in made["left_out"]}
+    for text in made["missing"] if made["state"] == "done" else ():
+        if text.partition(" ")[0] not in left_out:
+            render.paragraph(f"! missing: {text}")
+    if made["next_command"]:
+        render.paragraph(f"to bring the rest: `{made['next_command']}`")
+        for text in unexplained_overrides([made["next_command"]], " ".join(made["left_out"])):
+            render.paragraph(text)
+    for text in made["resolvers"]:
+        render.paragraph(f"resolvers after the old TTL: {text}")
+    render.line("\ntimeline (UTC):")
+    for at, text in made["timeline"]:
+        render.paragraph(f"{at[11:23]}  {text}", indent="  ", hanging=" " * 14)
+
+
+def _seconds(value: float | None) -> str:
+    return "-" if value is None else f"{value:.2f}"
+
+
+def write_promises(promises: "Sequence[Promise]", *, last: bool) -> None:
+    """`last`: with a column for the last drill."""
+    from failover.execution.drills import wording
+
+    rows = [
+        [
+            f"{one.objective} of {one.subject}",
+            wording.promised(one),
+            wording.total(one),
+            *[wording.total(one.last)] * last,
+            wording.result(one),
+        ]
+        for one in promises
+    ]
+    render.table(["OBJECTIVE", "PROMISED", "FOUND", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
+    for one in promises:
+        if text := wording.parts(one):
+            render.paragraph(f"{one.subject}: {text}", indent="  ")
