@@ -6,6 +6,7 @@ A plan takes no lease, because it changes nothing (I25). Commands such as `pause
 import asyncio
 import contextlib
 import json
+import os
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
@@ -14,7 +15,6 @@ from failover.cli import exit_codes
 from failover.cli.actions.follow_run import Follower, how_to_go_on, stands_still
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.last_known_policy import last_known
 from failover.cli.refusals import refusal_text
 from failover.cli.render import print_message
 from failover.cli.slow_readings import SlowReadings
@@ -39,10 +39,18 @@ from failover.model.errors import (
     StoreError,
     UsageError,
 )
-from failover.model.ids import Epoch, RunId
+from failover.model.ids import (
+    ClusterName,
+    DatacenterName,
+    Epoch,
+    ProviderName,
+    RegionName,
+    RunId,
+    VantageName,
+)
 from failover.model.journal import RunState
 from failover.model.plan import RunKind
-from failover.model.policy import Policy
+from failover.model.policy import ClusterAccess, ClusterEntry, Fleet, Policy, VantageEntry
 from failover.model.ports import Store
 from failover.policy import LoadResult, load
 from failover.rendering import load_rendered
@@ -340,3 +348,31 @@ async def _write_into_status(store: Store, seen: Status, epoch: Epoch) -> None:
         "looked_at": seen["at"],
     }
     await store.cas(STATUS_KEY, found[0], canonical_json(document), epoch=epoch)
+
+
+def last_known(status: dict[str, Any] | None) -> Policy:
+    """Makes a policy of the names in the last status, so that `pause` and `cordon` work while the policy files are invalid (I23).
+
+    It has only names: nothing can be planned, probed or changed with it.
+
+    The names of the last status as a policy, an empty one if there is no status.
+    """
+    known = status or {}
+    clusters = tuple(
+        ClusterEntry(
+            name=ClusterName(item["name"]),
+            provider=ProviderName(item["provider"]),
+            region=RegionName(item["region"]),
+            datacenter=DatacenterName(item["datacenter"]),
+            access=ClusterAccess(kubeconfig=os.devnull),
+        )
+        for item in known.get("clusters", [])
+    )
+    vantages = tuple(
+        VantageEntry(name=VantageName(item["name"]), region=item["region"])
+        for item in known.get("vantages", [])
+    )
+    return Policy(
+        generation=str(known.get("generation", "")),
+        fleet=Fleet(name=str(known.get("fleet", "")), clusters=clusters, vantages=vantages),
+    )

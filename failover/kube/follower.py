@@ -1,15 +1,16 @@
 """Follows the nodes and the pods of one cluster: it decides when to watch, when to list, and how long to wait after a fault."""
 
 import asyncio
-from collections.abc import Callable, Coroutine, Sequence
-from contextlib import suppress
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from contextlib import asynccontextmanager, suppress
 from random import SystemRandom
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from failover.kube.connection.responses import Forbidden
 from failover.kube.connection.transport import Transport
 from failover.kube.inventory import Tables
-from failover.kube.list_places import place_to_list
 from failover.kube.reader import Reader
 from failover.kube.stream import NEVER, SHORT_WATCH_S, Stream
 from failover.kube.tables import NodeTable, PodTable, TooManyPods
@@ -33,6 +34,24 @@ FIRST_TRIES_MAX = 3
 """A first list that has failed so often waits like any other, so that it keeps no cluster from being listed again."""
 FULL_LIST_EVERY_S = 900.0
 BACK_OFF_MAX_S, TOO_MANY_S = 30.0, 300.0
+
+LISTS_MAX = 8
+
+
+class _Places:
+    def __init__(self) -> None:
+        self.free = LISTS_MAX
+        self.first: deque[asyncio.Future[None]] = deque()
+        self.others: deque[asyncio.Future[None]] = deque()
+
+    def hand_out(self) -> None:
+        while self.free and (queue := self.first or self.others):
+            if not (turn := queue.popleft()).done():  # else its waiter was cancelled
+                self.free -= 1
+                turn.set_result(None)
+
+
+_PLACES: WeakKeyDictionary[asyncio.AbstractEventLoop, _Places] = WeakKeyDictionary()
 
 
 class Follower:
@@ -257,3 +276,22 @@ class Follower:
         }
         if any(self._misses.values()) and length_s > SHORT_WATCH_S:
             await self._unless_hurried(self._clock.sleep(self._random.uniform(0.1, 1.0)))
+
+
+@asynccontextmanager
+async def place_to_list(*, first: bool) -> AsyncIterator[None]:
+    """Limits the lists of nodes and pods that run at once, over all clusters. A cluster's first list goes before any repeated one.
+
+    Waits for a free place, and holds it.
+    """
+    loop = asyncio.get_running_loop()
+    places, turn = _PLACES.setdefault(loop, _Places()), loop.create_future()
+    (places.first if first else places.others).append(turn)
+    places.hand_out()
+    try:
+        await turn
+        yield
+    finally:
+        if turn.done() and not turn.cancelled():
+            places.free += 1
+            places.hand_out()

@@ -2,10 +2,12 @@
 
 import json
 import signal
+import socket
 import tempfile
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +18,6 @@ from failover.lab.faults import switch
 from failover.lab.presets import make_lab
 from failover.lab.processes import LAB_ADMIN, LabError, LabProcesses
 from failover.lab.scenario import Scenario, ScenarioError, load_scenario
-from failover.lab.used_folder import set_earlier_state_aside
 from failover.model.codec import to_plain
 from failover.model.records import CAPABILITIES
 
@@ -240,3 +241,23 @@ def _answer_request(lab: LabProcesses, text: str, talk: WriteLine) -> None:
     draft = lab.folder / "fault.answering"
     draft.write_text(json.dumps(answer))
     draft.rename(lab.folder / ANSWER_FILE)
+
+
+def set_earlier_state_aside(folder: Path) -> Path | None:
+    """Makes the folder of an earlier lab fit for a new one.
+
+    Rename the state directory of an earlier lab, and return its new place; None if there is none.
+
+    A new lab has new clusters and zones: with the old journal, its controller would take them for strangers. Raises
+    ScenarioError if the earlier lab still runs.
+    """
+    if not (folder / "names.json").exists():
+        return None
+    with socket.socket(socket.AF_UNIX) as control, suppress(OSError):  # no lab listens there
+        control.settimeout(1.0)
+        control.connect(str(folder / "names.sock"))
+        raise ScenarioError(f"a lab already runs in {folder}: end it, or name another directory")
+    if not (folder / "state").exists():
+        return None
+    aside = next(path for number in count(1) if not (path := folder / f"state.{number}").exists())
+    return (folder / "state").rename(aside)

@@ -4,18 +4,20 @@ import asyncio
 import os
 import socket
 import ssl
+from collections.abc import Callable
 from concurrent.futures import Future
 from functools import lru_cache, partial
+from typing import TypeVar
 from urllib.parse import urlsplit
 from urllib.request import getproxies
 
 import aiohttp
+from aiohttp.abc import AbstractResolver, ResolveResult
 
 from failover.model.errors import LocalFault, OutcomeUnknown, Unavailable
 from failover.model.notifier import Endpoint, Message, Notifier, NotifierType
 from failover.model.ports import Clock
 from failover.notifiers.by_apprise import open_service, send_by_apprise
-from failover.notifiers.threads import OwnThreadResolver, in_thread
 from failover.paging.requests import REQUESTS, Answer, Request, require_accepted
 from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import read_endpoint
@@ -25,6 +27,27 @@ DEADLINE_S = 10.0
 APPRISE_DEADLINES = 3
 """A mail server may take its time."""
 ANSWER_BYTES_MAX = 4096
+
+T = TypeVar("T")
+
+
+class OwnThreadResolver(AbstractResolver):
+    """The system's resolver, outside the loop's shared workers."""
+
+    async def resolve(
+        self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
+    ) -> list[ResolveResult]:
+        found = await in_thread(lambda: socket.getaddrinfo(host, port, family, socket.SOCK_STREAM))
+        flags = socket.AI_NUMERICHOST | socket.AI_NUMERICSERV
+        return [
+            ResolveResult(
+                hostname=host, host=str(address[0]), port=port, family=kind, proto=protocol, flags=flags
+            )
+            for kind, _, protocol, _, address in found
+        ]
+
+    async def close(self) -> None:
+        """It holds nothing."""
 
 
 class NetworkSender:
@@ -132,3 +155,7 @@ async def _post(request: Request, ca_file: str) -> Answer:
         ) from None
     except (aiohttp.ClientError, OSError):
         raise OutcomeUnknown("the receiver broke the connection off before it had answered") from None
+
+
+async def in_thread(call: Callable[[], T]) -> T:
+    return await asyncio.wrap_future(start_thread(call))

@@ -3,22 +3,26 @@ they start.
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from math import ceil
 
-from failover.model.ids import ClusterName, StepId
+from failover.model.dns_names import canonical_value
+from failover.model.ids import ClusterName, StepId, ZoneName
 from failover.model.plan import RunKind, Shed
 from failover.model.policy import Application, OnShortage, TrafficOrder, WorkloadRef
+from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.floor import keeps_floor
 from failover.planner.harm import LEAST_READY, patience_s, ready_before_clients_move
 from failover.planner.losses import PlacementRequest
 from failover.planner.placement.result import Move
-from failover.planner.records.publish_when_ready import split_by_readiness
 from failover.planner.records.record_changes import Traffic
+from failover.planner.records.switching import with_weights, without
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
+
+Changes = tuple[tuple[ZoneName, RecordChange], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -374,3 +378,50 @@ def running_sources(fleet: FleetView, move: Move) -> list[ClusterName]:
 def _most_of(rows: Sequence[ReadyTarget]) -> int:
     """The replicas with which clusters can serve their clients."""
     return ceil(LEAST_READY * sum(row[2] for row in rows))
+
+
+def split_by_readiness(
+    changes: Changes, unready: Collection[str], served: Collection[str]
+) -> tuple[Changes, Changes]:
+    """Splits record changes after a loss: dead addresses leave first, new ones come once their clusters can serve clients.
+
+    (changes that may go at once, changes that wait for the clusters behind the `unready` values).
+
+    A change waits as a whole if none of its other values is `served`: clients would get no serving cluster until then.
+    """
+    now: list[tuple[ZoneName, RecordChange]] = []
+    later: list[tuple[ZoneName, RecordChange]] = []
+    for zone, change in changes:
+        held = _values(change.before)
+        waiting = {
+            value for value in change.after.answered if _canonical(change.after, value) in set(unready) - held
+        }
+        first = _without(change, waiting)
+        if not waiting:
+            now.append((zone, change))
+        elif (
+            _values(first) == held
+            or not waiting.isdisjoint(first.answered)
+            or _values(first).isdisjoint(served)
+        ):
+            later.append((zone, change))
+        else:
+            now.append((zone, RecordChange(before=change.before, after=first)))
+            later.append((zone, RecordChange(before=first, after=change.after)))
+    return tuple(now), tuple(later)
+
+
+def _canonical(item: RecordSet, value: str) -> str:
+    return canonical_value(item.record_type, value)
+
+
+def _values(item: RecordSet | None) -> frozenset[str]:
+    return frozenset(_canonical(item, value) for value in item.answered) if item else frozenset()
+
+
+def _without(change: RecordChange, values: Collection[str]) -> RecordSet:
+    """The new record set without these values. Those that are switched by their weight keep the old one."""
+    old = change.before.values if change.before is not None else ()
+    first = without(change.after, [value for value in values if value not in old])
+    stay = {value: change.before.weight_of(value) for value in values if change.before and value in old}
+    return with_weights(first, stay) if stay else first

@@ -6,6 +6,7 @@ A late, stuck or dead prober yields no observation, and never `down` (I1).
 
 import asyncio
 import random
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from functools import partial
@@ -24,7 +25,6 @@ from failover.model.ports import Clock, Prober
 from failover.model.text import one_line
 from failover.probes.classify import DETAIL_MAX
 from failover.probes.kept_client import ADDRESSES_TRIED, Dialer, KeptClient
-from failover.probes.lag import LagMeter
 from failover.supervision import Report, start_task, to_the_log
 
 STUCK_MARGIN_S = 1.0
@@ -44,6 +44,44 @@ MAY_BE_NORMAL = (Answer.NOT_FOUND, Answer.WRONG_CERTIFICATE)
 
 Sink = Callable[[Observation, float], None]
 """Receives an observation (with ages 0) and the monotonic second at which its probe ended."""
+
+SAMPLE_S = 0.05
+KEEP_S = 60.0
+LAG_FLOOR_S = 0.25
+LAG_SHARE = 0.1
+
+
+class LagMeter:
+    """Measures the lag of our own event loop. A probe that failed during a lag failed because of us (class `local`).
+
+    Sleeps for short times, and records how much longer each sleep took.
+    """
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._lags: deque[tuple[float, float]] = deque()
+
+    async def run(self) -> None:
+        """Measure until cancelled."""
+        while True:
+            before = self._clock.now().mono
+            await self._clock.sleep(SAMPLE_S)
+            after = self._clock.now().mono
+            lag = after - before - SAMPLE_S
+            if lag > LAG_FLOOR_S / 5:
+                self._lags.append((after, lag))
+            while self._lags and self._lags[0][0] < after - KEEP_S:
+                self._lags.popleft()
+
+    def worst(self, since_mono: float) -> float:
+        """The longest lag in seconds of the sleeps that ended after `since_mono`."""
+        return max((lag for ended, lag in self._lags if ended >= since_mono), default=0.0)
+
+    def excuses(self, started_mono: float, timeout_s: float) -> bool:
+        """True if the lag since `started_mono` was above 250 ms or 10 % of the timeout, whichever is more: the failure
+        is ours.
+        """
+        return self.worst(started_mono) > max(LAG_FLOOR_S, LAG_SHARE * timeout_s)
 
 
 class ProbeRunner:

@@ -33,7 +33,6 @@ from failover.model.text import one_line
 from failover.model.user import Role, User
 from failover.store.errors import NoStore
 from failover.web.bounded_listener import welcome
-from failover.web.refused_requests import RefusedRequests
 from failover.web.store_reads import StoreReads
 from failover.web.tokens import bearer_in, user_with
 
@@ -47,6 +46,47 @@ BODY_S = 120.0
 DISCARDED_BYTES_MAX = 8 * api.LARGE_BYTES
 COMPRESSED_FROM = 256 * 1024
 _REQUEST_ID = re.compile(r"[A-Za-z0-9_-]{8,64}")
+
+WINDOW_S = 10.0
+FREE = 10
+"""Refusals of one sender in a window that are logged and answered at once."""
+LOGGED_MAX = 50
+SENDERS_MAX = 1000
+DELAY_S = 1.0
+
+
+class RefusedRequests:
+    """Logs requests that are refused for their token or their role, and slows down those who send many.
+
+    A valid token is never slowed down, also if it comes from the same address.
+    """
+
+    def __init__(self, log: Callable[[str], None]) -> None:
+        self._log = log
+        self._counts: Counter[str] = Counter()
+        self._unlogged = 0
+        self._began = float("-inf")
+
+    async def note(self, sender: str, sentence: str) -> bool:
+        """True if this sender has had too many. It has then waited, and holds one of the few places for strangers."""
+        if time.monotonic() - self._began >= WINDOW_S:
+            self._counts, self._began = Counter(), time.monotonic()
+        sender = sender if sender in self._counts or len(self._counts) < SENDERS_MAX else "others"
+        self._counts[sender] += 1
+        if self._counts[sender] <= FREE and self._counts.total() - self._unlogged <= LOGGED_MAX:
+            self._log(f"{sender}: {sentence}")
+            return False
+        if not self._unlogged:
+            asyncio.get_running_loop().call_later(WINDOW_S, self._sum_up)
+        self._unlogged += 1
+        await asyncio.sleep(DELAY_S)
+        return True
+
+    def _sum_up(self) -> None:
+        self._log(
+            f"{self._unlogged} more requests were refused in {WINDOW_S:g} s, most from {self._counts.most_common(1)[0][0]}"
+        )
+        self._unlogged = 0
 
 
 class Rejection(Exception):

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.check_now import check_now
+from failover.controller.runs.target_checks import check_now
 from failover.model.checks import Answer, Certificate, Service
 from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler

@@ -9,7 +9,7 @@ from aiohttp import web
 from failover.kube.apply.client import UNTRIED
 from failover.kube.apply.differences import differing_fields, field_name
 from failover.kube.apply.field_owners import without
-from failover.kube.apply.hidden_values import hide_values
+from failover.kube.apply.writer import hide_values
 from failover.model.ids import ApplicationName
 from tests.kube.object_places import wanted
 from tests.kube.servers import Answer, api_server, failure, open_cluster, write_kubeconfig

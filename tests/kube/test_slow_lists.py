@@ -8,8 +8,7 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from failover.kube.connection.responses import ListExpired, NoAnswer
-from failover.kube.follower import Follower
-from failover.kube.list_places import LISTS_MAX, place_to_list
+from failover.kube.follower import LISTS_MAX, Follower, place_to_list
 from failover.kube.reader import Reader
 from failover.kube.stream import NEVER
 from failover.lab.virtual import run_virtual

@@ -20,8 +20,7 @@ from failover.model.observation import (
     Reference,
     Signal,
 )
-from failover.probes.cadence import STUCK_MARGIN_S, ProbeRunner
-from failover.probes.lag import LagMeter
+from failover.probes.cadence import STUCK_MARGIN_S, LagMeter, ProbeRunner
 from failover.probes.prober import ProberSet
 from failover.probes.references import SelfCheck
 

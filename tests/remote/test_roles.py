@@ -21,9 +21,8 @@ from failover.lab.certificates import write_certificates
 from failover.lab.truth import answers
 from failover.model import api, api_answers
 from failover.web.protocol import HEARTBEAT_PATH, PROBES_PATH, REPORT_PATH
-from failover.web.refused_requests import FREE, WINDOW_S
 from failover.web.server import vantage_app
-from failover.web.user_api import UserApi
+from failover.web.user_api import FREE, WINDOW_S, UserApi
 from tests.dashboard.test_server import ask as ask_page
 from tests.dashboard.test_server import serving
 from tests.remote import flood

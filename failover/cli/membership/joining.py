@@ -2,7 +2,8 @@
 
 import asyncio
 import re
-from collections.abc import Iterator, Mapping
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -11,13 +12,13 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.install.record import read_record
+from failover.cli.install.record import Record, read_record
 from failover.cli.membership.endpoint import private_ranges, responder_of, way_in_of
-from failover.cli.membership.files import ASSUMED, document_text, restore, write_whole
+from failover.cli.membership.files import ASSUMED, document_text, kubeconfigs, noted_in, restore, write_whole
 from failover.cli.membership.fleet_state import read_fleet_state
-from failover.cli.membership.next_install import next_install
 from failover.cli.membership.probe import connection_probe, is_ours, request_probe, run_probe
 from failover.cli.membership.rights import Joining, Member, grant_rights, provide_token
 from failover.cli.membership.witnesses import witnesses_set
@@ -39,6 +40,7 @@ from failover.model.text import counted, some
 from failover.policy import LoadResult, load
 from failover.policy.fields import NAME_PATTERN
 from failover.rendering import load_rendered
+from failover.status.document import Status
 
 OWN_MACHINES = "own-machines"
 
@@ -399,3 +401,30 @@ def _behind(result: LoadResult, endpoint: str) -> str:
         ),
         "",
     )
+
+
+def next_install(store: Place, record: Record, joined: Sequence[str]) -> str:
+    """Says which `failover install` brings new members to the controllers.
+
+    `store`: where the installed controllers answer. `joined`: contexts.
+    """
+    sentence = f"Rights hold at once. A new cluster, endpoint or kubeconfig reaches the controllers by `{record.command}`."
+    with suppress(Stop):
+        for name in _unread(read_status(store)) if store.remote is not None else ():
+            context = noted_in(kubeconfigs(store) / f"{name}.yaml").get("context", name)
+            if context in record.controllers and context not in joined:
+                return f"{sentence} {_without(name, context, record, joined)}"
+    return sentence
+
+
+def _unread(status: Status) -> list[str]:
+    return [
+        one["name"] for one in status["clusters"] if one["inventory_error"] and not one["inventory_fresh"]
+    ]
+
+
+def _without(name: str, context: str, record: Record, joined: Sequence[str]) -> str:
+    left = [one for one in record.controllers if one != context]
+    new = next((one for one in joined if one not in left), "CONTEXT")
+    command = shlex.join(("failover", "install", *left, new, "--replace", name))
+    return f"That command refuses while {name} cannot be asked. If {name} is lost for good: `{command}`."

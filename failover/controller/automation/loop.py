@@ -14,7 +14,6 @@ from failover.controller.automation.outages import Outage, OutageFinder, domain_
 from failover.controller.automation.pending_objects import PendingObjects
 from failover.controller.automation.preparation import Preparation, PreparationEnd
 from failover.controller.automation.second_schedules import SecondSchedules
-from failover.controller.automation.withdrawing import withdrawals
 from failover.controller.decisions.giving_way import stop_planned_runs
 from failover.controller.decisions.open_run import open_on_verdicts, outage_times
 from failover.controller.pace import Pace
@@ -25,12 +24,13 @@ from failover.execution.guards.admission import (
     check_widening,
     select_applications,
 )
+from failover.execution.guards.evidence import source_verdicts, still_failing
 from failover.execution.guards.open_losses import is_rest_of_an_order
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.external_changes import with_sent_replicas
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.errors import Refused, StoreError
-from failover.model.journal import Entry, Run, RunWidened, StepState
+from failover.model.journal import AbortRequested, Entry, Run, RunState, RunWidened, StepState
 from failover.model.plan import Plan, RunKind, releases_stuck
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Mode
@@ -308,3 +308,23 @@ def _waiting_for_room(plan: Plan) -> Iterator[Refusal]:
                 ),
                 application=part.application,
             )
+
+
+def withdrawals(context: Context) -> Iterator[tuple[str, Entry]]:
+    """Aborts automation's runs that wait for approval when their clusters serve again: nobody could approve them, and they block a failback.
+
+    An abort request for each such run, with the run's id.
+    """
+    for run in context.open_runs():
+        waits = run.state is RunState.AWAITING_APPROVAL and run.actor == AUTOMATION
+        if waits and run.plan.run_kind.answers_loss and _serves_again(context, run):
+            reason = f"it was not approved, and clients are served in {', '.join(run.plan.sources)} again"
+            yield run.id, AbortRequested(actor=AUTOMATION, reason=reason)
+
+
+def _serves_again(context: Context, run: Run) -> bool:
+    situation = context.guard_context()
+    return all(
+        verdict is not None and verdict.kind.serves and still_failing(run.plan, name, situation) is None
+        for name, verdict in source_verdicts(run.plan, situation)
+    )

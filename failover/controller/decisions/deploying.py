@@ -1,10 +1,9 @@
 """Collects the input of a deploy plan (wanted and live objects), and saves the deployed version."""
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from failover.controller.decisions.needed_objects import needed_by_others
 from failover.controller.state.context import Context
 from failover.controller.state.heirs import for_incidents
 from failover.controller.state.past_deploys import reverted_deploys, sentence_of
@@ -14,10 +13,19 @@ from failover.execution.guards.admission import is_automatic
 from failover.execution.runs.outcome import is_refused_everywhere
 from failover.model.errors import UsageError
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.objects import ClusterObjects, Release, Standing, Traits, WantedObject, WebhookRole
+from failover.model.objects import (
+    ClusterObjects,
+    ObjectRef,
+    Release,
+    Standing,
+    Traits,
+    WantedObject,
+    WebhookRole,
+)
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.snapshot import Snapshot
+from failover.model.references import needs_of
+from failover.model.snapshot import Needed, Snapshot
 from failover.planner.objects.holds import is_named
 from failover.policy.fields import closest
 
@@ -304,3 +312,41 @@ async def save_release(context: Context, plan: Plan, actor: str) -> None:
             context.ports.store, part.application, context.leadership.epoch
         )
         context.use_policy()
+
+
+def needed_by_others(
+    context: Context, going: Iterable[ApplicationName], objects: Sequence[ClusterObjects]
+) -> tuple[Needed, ...]:
+    """Finds objects that remaining objects depend on, so that a removal can refuse to delete them.
+
+    Those of `objects` that an application needs in the same cluster, according to its last deploy.
+
+    An application that is `going` needs them only for the objects that it keeps, as in a prune.
+    """
+    going = set(going)
+    found = []
+    for release in context.releases.in_force():
+        readings = [reading for reading in objects if reading.cluster in release.clusters]
+        needs = tuple(_needs(context, release)) if readings else ()
+        for reading in readings:
+            removed = {row.ref for row in reading.owned}
+            staying = context.ledger.owned.get(reading.cluster, {}).keys() - removed
+            found += [
+                Needed(cluster=reading.cluster, object=ref, by=release.application, user=user)
+                for ref, user in needs
+                if ref in removed and (release.application not in going or user in staying)
+            ]
+    return tuple(found)
+
+
+def _needs(context: Context, release: Release) -> Iterator[tuple[ObjectRef, ObjectRef]]:
+    """Pairs of (needed object, object of the release that needs it). Clusters without an override share one tuple."""
+    seen = set()
+    for items in {id(items): items for items in release.clusters.values()}.values():
+        for item in items:
+            if item.digest in seen:
+                continue
+            seen.add(item.digest)
+            body = context.releases.body(item.digest)
+            for needed in needs_of(item.ref, body) if body is not None else ():
+                yield needed, item.ref

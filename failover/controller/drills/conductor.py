@@ -11,7 +11,6 @@ from failover.controller.drills.commands import Execute, drain_of
 from failover.controller.drills.incidents import measure_incidents
 from failover.controller.drills.kept import failures_so_far, measure_kept
 from failover.controller.drills.leftovers import Leftover, leftovers, unread_names
-from failover.controller.drills.losses import with_losses
 from failover.controller.drills.readiness import unhealthy
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
@@ -22,7 +21,15 @@ from failover.execution.drills.measuring import counted_in, provable, too_many_f
 from failover.health.expectation import predicted_detection_s
 from failover.model import api
 from failover.model.databases import part_name
-from failover.model.drills import DRILLS, DrillMeasured, DrillTurned, Recovery, Requests
+from failover.model.drills import (
+    DRILLS,
+    DrillEnded,
+    DrillMeasured,
+    DrillOutcome,
+    DrillTurned,
+    Recovery,
+    Requests,
+)
 from failover.model.errors import Conflict, Refused, StoreError, UsageError
 from failover.model.journal import AbortRequested, Run
 from failover.model.plan import RunKind
@@ -212,3 +219,31 @@ class Conductor:
         )
         found = provable(recoveries_of(self._context, drain, record.began_at), record.began)
         return [replace(one, predicted_s=round(predicted, 1)) for one in found]
+
+
+def with_losses(context: Context, record: DrillRecord, ended: DrillEnded) -> DrillEnded:
+    """Names the regions that were lost while a drill ran.
+
+    Failing requests stop a drill before any verdict exists, so its own reason cannot name the loss.
+
+    The end of a drill that did not pass, beginning with `region south was lost during the drill` if that happened.
+    """
+    regions = _lost_regions(context, record)
+    if not regions or ended.outcome is DrillOutcome.PASSED:
+        return ended
+    lost = f"region {regions[0]} was" if len(regions) == 1 else f"regions {some(regions)} were"
+    return replace(ended, sentence=f"{lost} lost during the drill; {ended.sentence}")
+
+
+def _lost_regions(context: Context, record: DrillRecord) -> list[str]:
+    """Those that do not serve now, and those that a run has moved away from since the drill began, even if they are back."""
+    verdicts = [
+        (one.subject.cluster, one.kind)
+        for one in context.judgement.verdicts
+        if one.subject.application is None
+    ]
+    for run in context.runs.values():
+        if run.plan.run_kind.answers_loss and run.opened_at >= record.began_at:
+            verdicts += run.plan.verdicts
+    lost = {cluster for cluster, kind in verdicts if kind.no_longer_serves}
+    return sorted({region for cluster, region in context.policy.fleet.region_of.items() if cluster in lost})

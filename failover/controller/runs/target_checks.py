@@ -4,12 +4,13 @@ import asyncio
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from failover.controller.check_now import check_now
+from failover.controller.state.checks import NO_CHECK, worst_of
 from failover.controller.state.context import Context
 from failover.execution.guards.check_rules import DueCheck, Writer, checks_before, failing_check, ways_on
 from failover.model.checks import Finding, Service
-from failover.model.ids import ClusterName, RunId, StepId
+from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.journal import Run, StepFailed
+from failover.model.observation import Outcome, ProbeDefinition, ProbeResult
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.steps import Step
@@ -23,6 +24,8 @@ AGAIN_AFTER_S = 2.0
 """How long the result of a check stands before it is sent again."""
 PAUSE_S = 0.5
 """The pause of a worker whose step is held back."""
+
+COMPARED_MAX = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,3 +122,38 @@ class TargetChecks:
         return set(self._ready(application, cluster)) == {0} or bool(
             verdict and verdict.kind.no_longer_serves
         )
+
+
+async def check_now(context: Context, application: ApplicationName, cluster: ClusterName) -> Finding:
+    """Checks an application in one cluster from the controller, at once: a run does so before it sends clients there.
+
+    Sends the application's probe or its inferred check once, also to a cluster that is not in DNS yet.
+    """
+    definitions, checks = context.checks_at(application, cluster), context.checks
+    asked = await _send(context, definitions)
+    if any(
+        one.inferred
+        and result.outcome is not Outcome.LOCAL
+        and checks.judge_own(one, result).state is Service.UNVERIFIED
+        for one, result in asked
+    ):
+        # A 404 fails only while another cluster passes, and a command without a controller has heard no vantage.
+        others = sorted(checks.duty(application).serving - {cluster})[:COMPARED_MAX]
+        for one, result in await _send(
+            context, (one for other in others for one in context.checks_at(application, other))
+        ):
+            checks.judge_own(one, result)
+    own = [checks.judge_own(one, result) for one, result in asked]
+    # One request that passes does not disprove the vantages, who may see a third of theirs fail.
+    seen = checks.finding(application, cluster)
+    found = worst_of(
+        [*own, seen] if seen.partial and not any(one.state is Service.FAILING for one in own) else own
+    )
+    return found or Finding(state=Service.UNVERIFIED, sentence=checks.duty(application).unchecked or NO_CHECK)
+
+
+async def _send(
+    context: Context, definitions: Iterable[ProbeDefinition]
+) -> list[tuple[ProbeDefinition, ProbeResult]]:
+    chosen = list(definitions)
+    return list(zip(chosen, await asyncio.gather(*map(context.ports.prober.probe, chosen)), strict=True))

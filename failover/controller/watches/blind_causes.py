@@ -5,15 +5,16 @@ What a verdict says already is no cause of its own: a dead cluster cannot be rea
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from datetime import date, datetime
 from functools import lru_cache
 
 from failover.controller.state.context import Context
 from failover.controller.watches.cause import Cause
-from failover.controller.watches.ending_credentials import ending_credentials
 from failover.health.sentences import duration
+from failover.model.expiry import PAGES_BEFORE, Ending, ending, expiry
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject, VantageName
 from failover.model.inventory import MISSING_RIGHT
-from failover.model.policy import FenceMode, VantageEntry
+from failover.model.policy import FenceMode, Policy, VantageEntry
 from failover.model.reasons import Problem
 from failover.model.text import some
 from failover.model.verdict import SignalState, Verdict, VerdictKind
@@ -27,6 +28,8 @@ OF_VANTAGES = {
     "self-suspect": "Look at its network: too few of its references answer.",
 }
 """Alerts of the health detector that are about blindness, with their remedies."""
+
+TOLD_AFTER_ITS_END = PAGES_BEFORE
 
 
 def find_causes(context: Context, problems: Sequence[Problem]) -> Iterator[Cause]:
@@ -352,3 +355,28 @@ def _unseen(context: Context, blind: BlindVantages, gone: set[VantageName]) -> I
         commands=tuple(f"failover uncordon vantage/{name}" for name in cordoned),
         explains=_alerts_about(context, VerdictKind.UNKNOWN, clusters),
     )
+
+
+def ending_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
+    """Finds the credentials in the policy that end soon: users' tokens and those of DNS providers.
+
+    A user's token never pages. Two weeks after its end it no longer warns either: the end may have been meant.
+    """
+    for user in policy.users:
+        if user.expires is not None and ending(left := user.expires - now) and -left < TOLD_AFTER_ITS_END:
+            ends = "ended" if user.has_expired(now) else "ends"
+            yield Cause(
+                code="user-token-ends",
+                subject=user.name,
+                sentence=f"the token of user {user.name} {ends} on {user.expires:%Y-%m-%d at %H:%M} UTC",
+                remedy="Set a later `expires` in that User, or remove the User, and push the policy.",
+            )
+    for zone in (one for one in policy.zones if one.credentials_expire):
+        if level := ending(date.fromisoformat(zone.credentials_expire) - now.date()):
+            yield Cause(
+                code="zone-credentials-end",
+                subject=zone.name,
+                sentence=f"DNS zone {zone.name}: {expiry(zone.credentials_expire, now.date())[0]}",
+                remedy="Without them no record can change. Give the controllers new ones, and set `credentialsExpire` to their end.",
+                page=level is Ending.PAGES,
+            )

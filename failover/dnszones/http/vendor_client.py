@@ -3,10 +3,10 @@
 import math
 import time
 from collections.abc import Callable
+from importlib import import_module
 from typing import Any
 
-from failover.dnszones.http.extras import import_extra
-from failover.model.errors import OutcomeUnknown, TargetError, Throttled, Unavailable
+from failover.model.errors import LocalFault, OutcomeUnknown, TargetError, Throttled, Unavailable
 from failover.model.zones import Zone
 
 
@@ -42,3 +42,18 @@ class VendorClient:
         if changes:
             return OutcomeUnknown(f"{said}; the change may have been made", target=self._entry.name)
         return Unavailable(said, target=self._entry.name)
+
+
+def import_extra(module: str, extra: str, *, where: str, target: str) -> Any:
+    """Imports a vendor's SDK that is an extra of this package.
+
+    The module. Raises LocalFault with the command that installs it.
+    """
+    try:
+        return import_module(module)
+    except ImportError as error:
+        raise LocalFault(
+            f"{where}: the provider's SDK is not installed ({error}): install failover with the extra `{extra}`, "
+            f"for example by `pipx install --force '.[{extra}]'` in a clone of its repository",
+            target=target,
+        ) from None

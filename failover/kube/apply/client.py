@@ -1,17 +1,17 @@
 """Compares an application's objects in one cluster with their manifests, by the API server's dry run."""
 
+import json
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from failover.kube.apply.applied_bodies import applied_secret
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.bodies import body_to_try, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.differences import differing_fields, lacking_notes
 from failover.kube.apply.discovery import Discovery, Requests
-from failover.kube.apply.field_owners import MANAGER, entries_of, gives_way
+from failover.kube.apply.field_owners import MANAGER, OURS, entries_of, gives_way, manager_of
 from failover.kube.apply.handover import handover_for, is_applier, unowned_keys
 from failover.kube.apply.immutable import immutable_fields, immutable_sentence
 from failover.kube.apply.lost_namespaces import NamespacedRequests, unless_lost
@@ -31,6 +31,7 @@ from failover.kube.apply.writer import (
 from failover.kube.argo_rollouts import as_controller_reads
 from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned, Invalid, MissingRight, Undecided
+from failover.kube.fence import DIGEST_ANNOTATION, MARKS
 from failover.kube.reader import SINGLE_GETS_MAX
 from failover.kube.rights import NO_DRY_RUN
 from failover.model.changes import ObjectChange
@@ -50,6 +51,8 @@ UNTYPED = "failed to create typed patch object"
 """Only an apply is refused for a field that the kind does not have."""
 ReadNamed = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]
 """Reads the list under a path, and returns the metadata of the objects of these names."""
+
+VALUES = ("data", "stringData")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -344,3 +347,41 @@ def _differences(
         return differing_fields(as_controller_reads(live), as_controller_reads(trial.item))
     found = differing_fields(live, trial.item)
     return (*found, HELD) if wanted.held_minimum and state.digest != wanted.digest else found
+
+
+def applied_secret(item: Mapping[str, Any], row: OwnedObject) -> str | None:
+    """Reads from a live object what our apply had sent, for another cluster that needs the same.
+
+    The body of a Secret as it was applied last; None if it is another object, or somebody has changed a value since.
+    """
+    metadata = item["metadata"]
+    entries = [
+        (manager_of(entry), entry.get("fieldsV1") or {}) for entry in metadata.get("managedFields") or ()
+    ]
+    ours = next((fields for manager, fields in entries if manager == OURS), None)
+    if metadata["uid"] != row.uid or ours is None or _digest(metadata) != row.digest:
+        return None
+    if any(f"f:{part}" in fields for manager, fields in entries if manager != OURS for part in VALUES):
+        return None
+    kept = {key: item[key] for key in ("apiVersion", "kind", "type", "immutable", "data") if key in item}
+    named = {"name": metadata["name"], "namespace": metadata["namespace"]}
+    return json.dumps({**kept, "metadata": {**named, **_notes(metadata, ours)}}, sort_keys=True)
+
+
+def _digest(metadata: Mapping[str, Any]) -> Any:
+    return (metadata.get("annotations") or {}).get(DIGEST_ANNOTATION)
+
+
+def _notes(metadata: Mapping[str, Any], ours: Mapping[str, Any]) -> dict[str, dict[str, str]]:
+    """Labels and annotations that our apply named, without the marks that every apply makes anew."""
+    found = {}
+    for part in ("labels", "annotations"):
+        named = (ours.get("f:metadata") or {}).get(f"f:{part}") or {}
+        notes = {
+            key: value
+            for key, value in (metadata.get(part) or {}).items()
+            if f"f:{key}" in named and key not in MARKS
+        }
+        if notes:
+            found[part] = notes
+    return found

@@ -1,6 +1,9 @@
 """Creates and changes an application's objects in one cluster by server-side apply."""
 
-from collections.abc import Awaitable, Callable, Collection, Mapping
+import base64
+import binascii
+import re
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
@@ -10,7 +13,6 @@ from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_accou
 from failover.kube.apply.discovery import Discovery, Requests
 from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, gives_way, is_our_patch
 from failover.kube.apply.handover import handover_for
-from failover.kube.apply.hidden_values import hide_values
 from failover.kube.apply.lost_namespaces import SpareRoleBinder, unless_lost
 from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
 from failover.kube.apply.repeated_keys import repeats_a_key, stand_in_for, taken_fields
@@ -41,6 +43,9 @@ Item = dict[str, Any]
 Send = Callable[..., Awaitable[Item]]
 """`KubeCluster._send`: it checks the permit right before the bytes go."""
 T = TypeVar("T")
+
+LEAK_CHARS_MIN = 8
+"""Shortest substring that counts as a leak. Long values may be quoted in part."""
 
 
 class ObjectWriter:
@@ -315,3 +320,33 @@ def not_served(api_version: str, ref: ObjectRef) -> str:
 def without_values(sentence: str, sent: Mapping[str, Any]) -> str:
     """The sentence of an error, without the values of a Secret."""
     return hide_values(sentence, sent) if sent.get("kind") == "Secret" else sentence
+
+
+def hide_values(sentence: str, item: Mapping[str, Any]) -> str:
+    """Keeps the values of Secrets out of sentences. API servers, quotas and webhooks may quote what they refuse.
+
+    The sentence, or one that says why it is not shown: it quotes a value of this Secret.
+    """
+    parts = {sentence[start : start + LEAK_CHARS_MIN] for start in range(len(sentence) - LEAK_CHARS_MIN + 1)}
+    for value in _values(item):
+        quoted = (
+            bool(value) and re.search(rf"(?<!\w){re.escape(value)}(?!\w)", sentence) is not None
+            if len(value) < LEAK_CHARS_MIN
+            else any(part in value for part in parts)
+        )
+        if quoted:
+            return f"{sentence.partition(':')[0]}: the cluster refuses this Secret, and its answer is not shown, because it quotes a value"
+    return sentence
+
+
+def _values(item: Mapping[str, Any]) -> Iterator[str]:
+    """Every value, as it is written and decoded."""
+    for part in ("data", "stringData"):
+        for value in (item.get(part) or {}).values():
+            text = str(value)
+            yield text
+            if part == "data":
+                try:
+                    yield base64.b64decode(text, validate=True).decode("utf-8", "replace")
+                except (binascii.Error, ValueError):
+                    continue

@@ -5,7 +5,7 @@ import re
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -15,9 +15,8 @@ from aiohttp import web
 from failover.lab.providers.alias_targets import LoadBalancer, plain_host
 from failover.lab.providers.route53_answers import Answers
 from failover.lab.providers.route53_checks import HealthCheck
-from failover.lab.providers.route53_lax import lax_batch, lax_members, parts_of
 from failover.lab.providers.route53_records import Batch, Invalid, RRSet, parse_batch, sort_key
-from failover.lab.providers.shared import Bucket, Key, ZoneServers
+from failover.lab.providers.shared import Bucket, Key, ProviderFaults, ZoneServers
 from failover.lab.providers.signatures import signature_problem
 from failover.lab.providers.standin import StandIn
 from failover.lab.providers.xml import element, error_body, from_xml, parse, to_xml
@@ -426,3 +425,24 @@ def _answer(name: str, *parts: str, status: int = 200) -> web.Response:
 
 def _error(status: int, code: str, sentence: str) -> web.Response:
     return web.Response(text=error_body(code, sentence), status=status, content_type="text/xml")
+
+
+def lax_batch(batch: Batch, held: Mapping[tuple[str, str, str], RRSet], faults: ProviderFaults) -> Batch:
+    """The batch whose deletions match the present records, where the faults overlook a difference."""
+    return Batch(
+        changes=tuple(
+            (action, held.get(one.key, one) if action == "DELETE" and faults.overlooks(one.kind) else one)
+            for action, one in batch.changes
+        )
+    )
+
+
+def parts_of(batch: Batch) -> list[Batch]:
+    """A batch for each name."""
+    names = dict.fromkeys(one.name for _, one in batch.changes)
+    return [Batch(changes=tuple(item for item in batch.changes if item[1].name == name)) for name in names]
+
+
+def lax_members(rrsets: Iterable[RRSet]) -> list[RRSet]:
+    """The records without health checks, and with 1 for the weight 0."""
+    return [replace(one, check="", weight=1 if one.weight == 0 else one.weight) for one in rrsets]

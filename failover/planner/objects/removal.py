@@ -4,12 +4,13 @@ The snapshot holds exactly the objects that shall go, and the plan shows the fat
 other: it is owed the removal.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import groupby
 
 from failover.model.deletion import holds_data, runs_pods
 from failover.model.ids import ApplicationName, ClusterName, StepId
-from failover.model.objects import ClusterObjects, ObjectAction, Standing
+from failover.model.objects import ClusterObjects, ObjectAction, ObjectRef, Standing
 from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
@@ -17,7 +18,7 @@ from failover.model.steps import ObjectStep, Phase
 from failover.model.text import counted, some
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.fates import Fate, fates_of
-from failover.planner.objects.removal_order import backwards
+from failover.planner.objects.object_steps import LANES
 from failover.planner.records.record_changes import clusters_behind, zone_unreadable
 from failover.planner.steps.builder import ApplicationSteps
 
@@ -25,6 +26,13 @@ DATA = "data"
 """The rule that a person overrides to delete what holds data."""
 
 Fates = Mapping[ClusterName, Sequence[Fate]]
+
+WEBHOOKS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
+"""They go first: a webhook whose server has failed refuses the deletion of other objects."""
+JUST_BEFORE = {"APIService": "Deployment"}
+"""An APIService serves other objects, and a workload serves it."""
+JUST_AFTER = {"PersistentVolume": "PersistentVolumeClaim", "VolumeAttributesClass": "PersistentVolumeClaim"}
+"""A finalizer of Kubernetes holds these kinds as long as a claim uses them."""
 
 
 def plan_removal(fleet: FleetView) -> list[ApplicationSteps]:
@@ -239,3 +247,33 @@ def _refusal_if_still_needed(
         return None
     sentence = f"{some(sorted(users), 2)}: change or delete that first"
     return _needed(fleet, name, sentence)
+
+
+def backwards(steps: Iterable[ObjectStep]) -> tuple[ObjectStep, ...]:
+    """Orders the removals in one cluster: backwards through the order of creation, over all applications of the command.
+
+    The steps in their order. Each stage begins when the objects of the stage before it are gone.
+    """
+    ordered: list[ObjectStep] = []
+    before: tuple[StepId, ...] = ()
+    ranked = sorted(steps, key=lambda step: (_stage(step.object), step.object.rank), reverse=True)
+    for _, stage in groupby(ranked, key=lambda step: _stage(step.object)):
+        lanes: list[StepId] = []
+        for number, step in enumerate(stage):
+            ordered.append(replace(step, needs=before if number < LANES else (lanes[number - LANES],)))
+            lanes.append(step.id)
+        before = tuple(lanes[-LANES:])
+    return tuple(ordered)
+
+
+def _stage(ref: ObjectRef) -> float:
+    """The highest stage goes first."""
+    if ref.kind in WEBHOOKS:
+        return float("inf")
+    if ref.kind in JUST_BEFORE:
+        return _stage_of(JUST_BEFORE[ref.kind], "apps") + 0.5
+    return _stage_of(JUST_AFTER[ref.kind], "") - 0.5 if ref.kind in JUST_AFTER else ref.stage
+
+
+def _stage_of(kind: str, group: str) -> int:
+    return ObjectRef(group=group, kind=kind, namespace="", name="").stage

@@ -9,15 +9,18 @@ from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Strategy, Workload, WorkloadRef
 from failover.model.replica_owner import is_set_by_us
+from failover.model.resources import places_on, total
 from failover.model.resting import UNDIVIDED
 from failover.planner.databases.beside import STANDBY_GROUPS
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import is_single_writer
+from failover.planner.losses import asked_by, is_single_writer
 from failover.planner.objects.residents import companions, is_resident
-from failover.planner.target.capacity import within_capacity
 from failover.planner.target.cluster_replicas import ClusterReplicas, replicas_by_cluster
 from failover.planner.target.division import divided, filled, placement_digest
+from failover.planner.target.room import Room
 from failover.planner.together.groups import Group, groups_of, runs_in_each
+
+Baseline = dict[ClusterName, int]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -217,9 +220,9 @@ def divided_anew(
         fleet, application, [ref for ref, item in resting.items() if totals.get(ref, item.total)]
     )
     grouped = {ref for group in groups for ref in group.least}
-    for ref, total in totals.items():
+    for ref, count in totals.items():
         if ref not in grouped:
-            found[ref] = _divided(fleet, resting[ref], total, {})
+            found[ref] = _divided(fleet, resting[ref], count, {})
     for group in groups:
         if not totals.keys().isdisjoint(group.least):
             found |= _divided_together(fleet, group, resting, totals)
@@ -276,3 +279,44 @@ def _divided(
     for name in sorted(item.clusters.keys() - placed):
         shares[name] = min(item.at(name).resting, max(0, rest - sum(shares.values())))
     return replace(item.with_resting(shares | pinned), derived=True)
+
+
+def within_capacity(fleet: FleetView, workload: Workload, before: Baseline, after: Baseline) -> Baseline:
+    """Keeps the baseline that an edit of the placement gives a workload within the capacity of each cluster.
+
+    Weights may give a full cluster more replicas than fit beside the baselines of other workloads. Those could then never return.
+
+    The baseline `after`, with the replicas that do not fit moved to other clusters that run the workload.
+
+    No cluster is cut below its baseline `before`, or below its minimum. Replicas that fit nowhere stay where the weights put them.
+    """
+    room, rules = Room(fleet), [rule for rule in workload.placement if after.get(rule.cluster)]
+    if all(after[rule.cluster] <= before.get(rule.cluster, 0) for rule in rules):
+        return after
+    capacity = {rule.cluster: _capacity(fleet, room, workload, rule.cluster) for rule in rules}
+    kept, open_rules = dict(after), []
+    for rule in rules:
+        name = rule.cluster
+        if (fits := capacity[name]) is not None:
+            kept[name] = min(after[name], max(fits, before.get(name, 0), rule.min_replicas, 1))
+            open_rules.append(replace(rule, max_replicas=min(fits, rule.max_replicas or fits)))
+    whole = sum(after.values())
+    fitted = filled(whole, open_rules, kept)
+    cut = [replace(rule, max_replicas=after[rule.cluster]) for rule in rules]
+    return filled(whole, cut, fitted)
+
+
+def _capacity(fleet: FleetView, room: Room, workload: Workload, cluster: ClusterName) -> int | None:
+    """How many replicas fit there once all other workloads are back at their baselines; None if the cluster was never read."""
+    state = fleet.state(cluster, workload.ref)
+    if state is None or fleet.inventories[cluster].capacity_unknown:
+        return None
+    pending = [
+        other.requests
+        for ref, records in fleet.moves.records.items()
+        if ref != workload.ref and cluster in records and (other := fleet.state(cluster, ref)) is not None
+        for _ in range(records[cluster].resting.replicas - other.wanted)
+    ]
+    taken = places_on(total(pending), asked_by(workload, state)) if pending else 0
+    free = room.places(cluster, workload, state) + room.held_by_substitutes(cluster, workload, state)
+    return max(0, state.wanted + free - taken)
