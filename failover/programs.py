@@ -20,7 +20,7 @@ MEMORY_BYTES_MAX = 4 * 1024**3
 _POLL_S = 0.05
 
 
-class Ending(Enum):
+class ExitCause(Enum):
     """Why a program is over."""
 
     EXITED = auto()
@@ -33,7 +33,7 @@ class Ending(Enum):
 class Ran:
     """`output`: empty unless it exited. `complaint`: its stderr."""
 
-    ending: Ending
+    ending: ExitCause
     code: int
     output: bytes
     complaint: str
@@ -70,7 +70,7 @@ def run(
     return Ran(
         ending=ending,
         code=process.returncode,
-        output=bytes(output) if ending is Ending.EXITED else b"",
+        output=bytes(output) if ending is ExitCause.EXITED else b"",
         complaint=complaint.decode(errors="replace"),
     )
 
@@ -90,7 +90,7 @@ def _follow(
     deadline: float,
     stop: Event,
     output_max: int,
-) -> Ending:
+) -> ExitCause:
     assert process.stdout is not None
     assert process.stderr is not None
     with selectors.DefaultSelector() as pipes:
@@ -98,14 +98,14 @@ def _follow(
         pipes.register(process.stderr, selectors.EVENT_READ, complaint)
         while pipes.get_map() or process.poll() is None:
             if stop.is_set():
-                return Ending.STOPPED
+                return ExitCause.STOPPED
             if time.monotonic() > deadline:
-                return Ending.TOO_SLOW
+                return ExitCause.TOO_SLOW
             for key, _ in pipes.select(_POLL_S if pipes.get_map() else _POLL_S / 10):
                 if chunk := os.read(key.fd, 1 << 16):
                     key.data.extend(chunk)
                 else:
                     pipes.unregister(key.fileobj)
             if len(output) > output_max or len(output) + len(complaint) > OUTPUT_BYTES_MAX:
-                return Ending.TOO_MUCH
-    return Ending.EXITED
+                return ExitCause.TOO_MUCH
+    return ExitCause.EXITED

@@ -101,11 +101,11 @@ WithData = Annotated[
 TakeOver = Annotated[
     bool, typer.Option("--take-over", help="Act although a controller that does not answer holds the lease.")
 ]
-Wait = Annotated[
+WaitOption = Annotated[
     bool, typer.Option("--wait/--no-wait", help="Wait for the run to end, and show its progress.")
 ]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the plan; change nothing.")]
-Kubeconfig = Annotated[
+KubeconfigOption = Annotated[
     str,
     typer.Option(
         "--kubeconfig", help="Your own kubeconfig [$KUBECONFIG, ~/.kube/config].", show_default=False

@@ -14,7 +14,7 @@ from failover.controller.policy_watcher import PolicySource
 from failover.controller.state.releases import Releases
 from failover.controller.stored_policy import (
     STORE,
-    Revision,
+    PolicyRevision,
     StoredPolicySource,
     note_confinement,
     noted_confinement,
@@ -23,7 +23,7 @@ from failover.controller.stored_policy import (
 )
 from failover.controller.stored_teams import TeamStore
 from failover.model.errors import Conflict, PolicyError, UsageError
-from failover.model.ports import Replica, Store
+from failover.model.ports import ReplicatedStore, Store
 from failover.model.reasons import Problem
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of
@@ -81,7 +81,7 @@ async def await_stored_policy(
     """Returns once the source has something to load. Raises StoreError, PolicyError."""
     store = source.store = await open_store(state, SystemClock())
     source.on_revision = lambda: note_confinement(state, source.confinement)
-    following = start_task(store.follow) if isinstance(store, Replica) else None
+    following = start_task(store.follow) if isinstance(store, ReplicatedStore) else None
     try:
         await source.fetch()
         note_confinement(state, source.confinement if source.revision or not source.has_folder else None)
@@ -141,7 +141,7 @@ async def store_policy(
             for name, reasons in undone.items()
         )
     generation = validate(whole).policy.generation
-    revision = Revision(
+    revision = PolicyRevision(
         number=number,
         by=actor(),
         at=SystemClock().now().wall,

@@ -13,7 +13,7 @@ from failover.cli.exit_codes import Stop
 from failover.model import api, api_answers
 from failover.model.fitness import CLUSTER, NOTIFIER, ZONE
 from failover.model.text import without_name
-from failover.status.document import Controller
+from failover.status.document import ControllerRow
 from failover.status.of_controllers import name_of
 
 Row = dict[str, Any]
@@ -22,12 +22,12 @@ NO_TARGET = "can be no target: "
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answers:
+class ControllerAnswers:
     """`results`, `failures`: by the controller's name, the acting one first. `unasked`: controllers that no address reaches."""
 
     results: dict[str, list[Row]]
     failures: dict[str, Stop]
-    unasked: list[Controller]
+    unasked: list[ControllerRow]
 
     @property
     def several(self) -> bool:
@@ -36,14 +36,14 @@ class Answers:
 
 def ask_all(
     context: ClientContext, route: api.Route[api.Q], request: api.Q, *, at_standby: api.Route[api.Q]
-) -> Answers:
+) -> ControllerAnswers:
     """Asks all at the same time, each once. Raises Stop if none gives results."""
     remote = remote_of(context)
-    known: list[Controller] = (remote.call(api.STATUS, api.Nothing()) or {}).get("controllers", [])
+    known: list[ControllerRow] = (remote.call(api.STATUS, api.Nothing()) or {}).get("controllers", [])
     names = {one["holder"]: name_of(one) for one in known}
     if not known:
         rows = remote.call(route, request)["results"]
-        return Answers(results={remote.hello["controller"]: rows}, failures={}, unasked=[])
+        return ControllerAnswers(results={remote.hello["controller"]: rows}, failures={}, unasked=[])
     greeted = sorted(remote.answering().items(), key=lambda pair: not pair[1]["acting"])
     lines = {hello["controller"]: (url, hello) for url, hello in greeted}
 
@@ -65,7 +65,7 @@ def ask_all(
             iter(failures.values()), Stop(exit_codes.ERROR, f"no controller of {context.name} answers")
         )
     unasked = [one for one in known if name_of(one) not in {*results, *failures}]
-    return Answers(results=results, failures=failures, unasked=unasked)
+    return ControllerAnswers(results=results, failures=failures, unasked=unasked)
 
 
 def live_problems(context: ClientContext) -> list[Row]:
@@ -92,7 +92,7 @@ def live_problems(context: ClientContext) -> list[Row]:
     return [*found, *reported_problems(answers.unasked)]
 
 
-def reported_problems(controllers: Sequence[Controller]) -> Iterator[Row]:
+def reported_problems(controllers: Sequence[ControllerRow]) -> Iterator[Row]:
     """Rows like those of `live_problems`, from what these controllers have told the acting one."""
     for one in controllers:
         name = name_of(one)

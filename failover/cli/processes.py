@@ -50,7 +50,7 @@ def run_dashboard(
     login: bool,
 ) -> None:
     """Until SIGTERM or Ctrl-C."""
-    from failover.dashboard.access import Admission, is_loopback, read_password
+    from failover.dashboard.access import Login, is_loopback, read_password
     from failover.dashboard.server import dashboard_app
     from failover.web.bounded_listener import BoundedListener
     from failover.web.served_certificate import ServedCertificate
@@ -58,7 +58,7 @@ def run_dashboard(
     host, port = listen_address(listen)
     if (certificate is None) != (key is None):
         raise Stop(exit_codes.USAGE, "--tls-cert and --tls-key go together")
-    admission = Admission(state, read_password(password_file) if password_file else "")
+    admission = Login(state, read_password(password_file) if password_file else "")
     guarded = login or password_file is not None or bool(admission.users())
     login = login or password_file is not None or not is_loopback(host)
     if not is_loopback(host) and not (certificate and guarded):

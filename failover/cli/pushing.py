@@ -10,7 +10,7 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import InForce, fetch_policy, written_policy
 from failover.cli.run_plan import confirm
-from failover.cli.views.policy_diff import Change, changes_between, show_changes, with_consequences
+from failover.cli.views.policy_diff import PolicyChange, changes_between, show_changes, with_consequences
 from failover.model import api
 from failover.model.codec import from_newer, to_plain
 from failover.model.errors import PolicyError
@@ -58,7 +58,7 @@ def diff(place: Place, output: render.Format) -> int:
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
 
 
-def foreseen_changes(place: Place, before: Bundle, after: Bundle) -> list[Change]:
+def foreseen_changes(place: Place, before: Bundle, after: Bundle) -> list[PolicyChange]:
     """Lists the changes of a push and their consequences, without pushing. Every role may request them."""
     return with_consequences(changes_between(before, after), _consequences(place, before, after), before)
 

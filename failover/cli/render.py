@@ -63,7 +63,7 @@ class Screen:
     colours: bool = False
 
 
-class Page(io.StringIO):
+class TextPage(io.StringIO):
     """Output that is collected first, and laid out for the screen that it will be written to."""
 
     def __init__(self, screen: Screen) -> None:
@@ -82,7 +82,7 @@ class Page(io.StringIO):
 def screen(stream: TextIO | None = None) -> Screen:
     """The screen that a stream goes to, stdout by default."""
     stream = stream or sys.stdout
-    if isinstance(stream, Page):
+    if isinstance(stream, TextPage):
         return stream.screen
     try:
         if not stream.isatty():
@@ -235,8 +235,8 @@ def block(text: str) -> None:
 
 
 def out(text: str) -> None:
-    """Write data that has its line ends already. A `Page` keeps the colour marks, because its text is written again later."""
-    _write(text if isinstance(sys.stdout, Page) else terminal_text(text))
+    """Write data that has its line ends already. A `TextPage` keeps the colour marks, because its text is written again later."""
+    _write(text if isinstance(sys.stdout, TextPage) else terminal_text(text))
 
 
 def _write(text: str) -> None:

@@ -92,12 +92,12 @@ def _backup_from_here(place: Place, target: Path) -> int:
 
 def _backup_from_afar(place: Place, target: Path) -> int:
     from failover.store.backups import Contents, write_backup
-    from failover.store.segments import Segment, segment_in
+    from failover.store.segments import SealedSegment, segment_in
 
     assert place.remote is not None
     remote = remote_of(place.remote)
 
-    def segment_after(after: int) -> Segment | None:
+    def segment_after(after: int) -> SealedSegment | None:
         text = remote.call(api.SEGMENT, api.After(after=after))["segment"]
         return segment_in(text) if text else None
 

@@ -13,7 +13,7 @@ from failover.cli.policy_source import fetch_policy, is_admin, team_push_in
 from failover.cli.refusals import stop_for
 from failover.cli.run_plan import confirm, end_without_run, finish, plan_of_run
 from failover.cli.views.plan import show_plan
-from failover.cli.views.policy_diff import Change, changes_between, show_changes, with_consequences
+from failover.cli.views.policy_diff import PolicyChange, changes_between, show_changes, with_consequences
 from failover.model import api
 from failover.model.codec import from_plain, to_plain
 from failover.model.errors import Refused
@@ -128,7 +128,7 @@ class Shipment:
         return command(self.place, api.PLAN, request)
 
 
-def _changes(checked: api.Data) -> list[Change]:
+def _changes(checked: api.Data) -> list[PolicyChange]:
     """Prints the warnings of an `app-check` answer, and returns its differences."""
     for warning in checked["warnings"]:
         render.print_message(warning)
@@ -153,7 +153,7 @@ def diff(place: Place, path: Path, output: render.Format) -> int:
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
 
 
-def _changes_for_a_viewer(bundle: Bundle, push: TeamPush) -> list[Change]:
+def _changes_for_a_viewer(bundle: Bundle, push: TeamPush) -> list[PolicyChange]:
     """A viewer sends the controller no objects, so the controller's checks run on this machine."""
     before = load_bundle(bundle)
     try:

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any
 
 from failover.cli import exit_codes
-from failover.cli.actions.follow_run import Follower, how_to_go_on, stands_still
+from failover.cli.actions.follow_run import RunFollower, how_to_go_on, stands_still
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.refusals import refusal_text
@@ -260,7 +260,7 @@ class StandaloneCommand:
         """Carry the run on until it ends or halts."""
         context = controller.context
         with open_reader(self._place.state) as reader:
-            follower = Follower(
+            follower = RunFollower(
                 reader,
                 run_id,
                 after=self._after,

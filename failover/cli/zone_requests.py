@@ -13,12 +13,12 @@ from failover.model.errors import StoreError
 from failover.model.policy import Policy
 from failover.store.reader import NoStore, has_store
 
-Answer = dict[str, Any]
+ZoneAnswer = dict[str, Any]
 
 
 def ask_zone(
-    place: Place, route: Route[Q], request: Q, here: Callable[[Policy], Coroutine[Any, Any, Answer]]
-) -> Answer:
+    place: Place, route: Route[Q], request: Q, here: Callable[[Policy], Coroutine[Any, Any, ZoneAnswer]]
+) -> ZoneAnswer:
     """`here`: does what the route does. Raises Stop, PolicyError, UsageError, TargetError."""
     if place.remote is not None:
         return command(place, route, request)
@@ -34,7 +34,7 @@ def may_be_led(place: Place) -> bool:
     return leader is not None and ("copy" in leader or _holds_lease(leader))
 
 
-def _holds_lease(leader: Answer) -> bool:
+def _holds_lease(leader: ZoneAnswer) -> bool:
     return not leader["gone"] and leader["expires_wall"] > time.time()
 
 

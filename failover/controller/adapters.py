@@ -11,14 +11,14 @@ from random import SystemRandom
 from typing import TYPE_CHECKING
 
 from failover.controller.clock import InlineCompute, PoolCompute, SystemClock
-from failover.controller.ports import ApiServer, Identity, Ports
+from failover.controller.ports import ApiAddress, Identity, Ports
 from failover.databases import OpenDrivers
 from failover.dnszones import open_zones
 from failover.kube import access_warnings, open_clusters
 from failover.model.errors import LocalFault
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.policy import Policy
-from failover.model.ports import Cluster, DNSZone, Replica, Telemetry
+from failover.model.ports import Cluster, DNSZone, ReplicatedStore, Telemetry
 from failover.model.telemetry import TelemetryEvent
 from failover.notifiers.sender import NetworkSender
 from failover.probes import ProberSet
@@ -112,7 +112,7 @@ async def open_ports(
         clock=clock,
         compute=PoolCompute() if pool and workloads >= POOL_FROM_WORKLOADS else InlineCompute(),
         store=store,
-        shared_store=store if isinstance(store, Replica) else None,
+        shared_store=store if isinstance(store, ReplicatedStore) else None,
         telemetry=teller,
         prober=prober,
         sender=NetworkSender(clock),
@@ -133,11 +133,11 @@ async def open_ports(
     return OpenPorts(ports=ports, prober=prober, databases=databases)
 
 
-def _api_servers(clusters: "dict[ClusterName, KubeCluster]") -> dict[ClusterName, ApiServer]:
+def _api_servers(clusters: "dict[ClusterName, KubeCluster]") -> dict[ClusterName, ApiAddress]:
     found = {}
     for name, cluster in clusters.items():
         where = cluster.api_server
-        found[name] = ApiServer(
+        found[name] = ApiAddress(
             address=where.address,
             port=where.port,
             server_name=where.server_name,

@@ -23,7 +23,7 @@ from failover.controller.own_vantage import OwnVantage
 from failover.controller.pace import Pace
 from failover.controller.peers import Peers
 from failover.controller.persistence import StatePersistence
-from failover.controller.policy_in_force import PolicyInForce
+from failover.controller.policy_in_force import ActivePolicy
 from failover.controller.ports import Ports
 from failover.controller.runs.halted_runs import resume_or_abort
 from failover.controller.runs.resolver_checks import ResolverWatch
@@ -35,7 +35,7 @@ from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.databases import database_rows
-from failover.controller.status.differences import Comparison
+from failover.controller.status.differences import DriftRows
 from failover.controller.status.document import build_status
 from failover.controller.status.drills import drills_row
 from failover.controller.status.outlook import Outlook
@@ -57,7 +57,7 @@ from failover.model.kept_connections import KeptOrder
 from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy
-from failover.model.ports import Replica
+from failover.model.ports import ReplicatedStore
 from failover.model.time import Now
 from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task
@@ -81,7 +81,7 @@ class Controller:
     standby: Standby
     election: Election
     vantage: OwnVantage
-    in_force: PolicyInForce
+    in_force: ActivePolicy
     decider: AutomationLoop
     runner: Runner
     commands: Commands
@@ -112,7 +112,7 @@ class Controller:
         self.journal_heads, self._resolvers = JournalHeadWatch(context), ResolverWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = BlindnessWatch(context), ObjectWatch(context)
-        self._comparison, self._unserved, self._outlook = Comparison(context), Unserved(), Outlook(context)
+        self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), Outlook(context)
         self._baselines, store = BaselineKeeper(context), context.ports.store
         self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None
 
@@ -223,7 +223,7 @@ class Controller:
             yield standby.show_own_status(shared, self.status)
             yield from (self.peers.run(shared, self.name_among_peers), self.fitness.run())
 
-    async def _follow(self, shared: Replica) -> None:
+    async def _follow(self, shared: ReplicatedStore) -> None:
         await shared.follow()
         self.store_moved.set()
 

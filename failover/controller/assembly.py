@@ -8,9 +8,9 @@ from functools import partial
 
 from failover.controller.app import Controller
 from failover.controller.automation.loop import AutomationLoop
-from failover.controller.decisions.attaching import Attaching, WayBack
+from failover.controller.decisions.attaching import AttachCommand, WayBack
 from failover.controller.decisions.check_commands import CheckCommands
-from failover.controller.decisions.detaching import Detaching, MakeStore
+from failover.controller.decisions.detaching import DetachCommand, MakeStore
 from failover.controller.decisions.hold_commands import HoldCommands
 from failover.controller.decisions.name_commands import NameCommands
 from failover.controller.decisions.operator_commands import Commands
@@ -28,7 +28,7 @@ from failover.controller.own_vantage import OwnVantage
 from failover.controller.pace import Pace
 from failover.controller.peers import Peers
 from failover.controller.persistence import StatePersistence
-from failover.controller.policy_in_force import OpenTargets, PolicyInForce
+from failover.controller.policy_in_force import ActivePolicy, OpenTargets
 from failover.controller.policy_watcher import PolicySource
 from failover.controller.ports import Ports
 from failover.controller.renderings import open_incident
@@ -107,7 +107,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     vantage = OwnVantage(
         ports, observed, context.report_defect, meters=pace.meters_its_loop, chosen=host.vantage
     )
-    in_force: PolicyInForce = PolicyInForce(context, host.source, vantage, host.open_targets)
+    in_force: ActivePolicy = ActivePolicy(context, host.source, vantage, host.open_targets)
     _connect(context, in_force, alone=alone)
     context.own_vantage = lambda: vantage.name
     standby, notifications = Standby(context, reader, peers), Dispatcher(context, ports.sender, pace.tick_s)
@@ -121,13 +121,13 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         context, inbox, peers, reader, standby, in_force, persistence, notifications, service
     )
     store_moved = asyncio.Event()
-    detaching = Detaching(context, inbox, peers, reader, notifications, host.make_store, store_moved)
+    detaching = DetachCommand(context, inbox, peers, reader, notifications, host.make_store, store_moved)
     drills = _drill_commands(context, host, inbox, status, lambda *it: controller.commands.execute(*it))
     verbs = {
         **drills.verbs,
         **_plain_verbs(context, host, notifications, status),
         **verb(api.STORE_DETACH, detaching.detach),
-        **verb(api.STORE_ATTACH, Attaching(context, host.way_back, store_moved).attach),
+        **verb(api.STORE_ATTACH, AttachCommand(context, host.way_back, store_moved).attach),
     }
     controller: Controller = Controller(
         context=context,
@@ -194,7 +194,7 @@ def _new_context(ports: Ports, policy: Policy) -> Context:
     return context
 
 
-def _connect(context: Context, in_force: PolicyInForce, *, alone: bool) -> None:
+def _connect(context: Context, in_force: ActivePolicy, *, alone: bool) -> None:
     """Connect the readers of the fleet and of the policy to the context."""
 
     def server_turned(zone: ZoneName, answer: ServerAnswer) -> None:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
 
-from failover.controller.copy_keeper import Content, CopyKeeper
+from failover.controller.copy_keeper import CopyContent, CopyKeeper
 from failover.controller.state.context import Context
 from failover.execution.guards.permits import grant_baseline_copy
 from failover.execution.runs.baseline_copies import to_recover, wanted_copies
@@ -19,7 +19,7 @@ COPY_EVERY_S = 1.0
 READ_EVERY_S = 300.0
 """A copy that somebody has deleted or edited is replaced within this time."""
 READ_FOR_RESUME_S = 3.0
-Baselines = Content[WorkloadBaselines]
+Baselines = CopyContent[WorkloadBaselines]
 
 
 class BaselineKeeper(CopyKeeper[WorkloadBaselines]):

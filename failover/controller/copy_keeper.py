@@ -22,7 +22,7 @@ from failover.supervision import cancel_and_wait, start_task
 RETRY_S, RETRY_MISSING_S = 5.0, 60.0
 """Pauses after an error, and while the ConfigMap is missing: only `failover rbac` or a run creates it."""
 Item = TypeVar("Item")
-Content = tuple[tuple[Item, ...], int]
+CopyContent = tuple[tuple[Item, ...], int]
 """The items of a copy, and the number of those that did not fit."""
 
 
@@ -31,7 +31,7 @@ class _ClusterCopy(Generic[Item]):
     """The state of the copy in one cluster's fence ConfigMap. `text`: None until this controller has read and adopted it."""
 
     text: str | None = None
-    content: Content[Item] | None = None
+    content: CopyContent[Item] | None = None
     """None for a damaged copy."""
     term: object = None
     read_at: float = float("-inf")
@@ -63,15 +63,15 @@ class CopyKeeper(ABC, Generic[Item]):
         """The clusters that keep this copy."""
 
     @abstractmethod
-    async def _take(self, name: ClusterName, text: str) -> Content[Item] | None:
+    async def _take(self, name: ClusterName, text: str) -> CopyContent[Item] | None:
         """Gives the controller what it lacks of this copy, and returns its content; None if it is damaged."""
 
     @abstractmethod
-    def _wanted(self, name: ClusterName, held: Content[Item] | None) -> Content[Item] | None:
+    def _wanted(self, name: ClusterName, held: CopyContent[Item] | None) -> CopyContent[Item] | None:
         """The entries that should replace `held` in this cluster's copy; None while the copy must not be written."""
 
     @abstractmethod
-    def _text(self, content: Content[Item]) -> str: ...
+    def _text(self, content: CopyContent[Item]) -> str: ...
 
     @abstractmethod
     def _grant(self, name: ClusterName) -> Permit | Refusal: ...

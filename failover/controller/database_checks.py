@@ -22,7 +22,7 @@ from failover.model.replication import ARCHIVING_S, MemberRole, MemberState, Rep
 from failover.model.text import without_name
 
 PATIENCE_S = 10.0
-Said = tuple[str, bool]
+CheckSentence = tuple[str, bool]
 """A sentence, and whether it is only a warning."""
 
 
@@ -122,7 +122,7 @@ async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Re
     return seen
 
 
-def _of_member(member: MemberState, seen: Replication) -> Iterator[Said]:
+def _of_member(member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
     look = member.look
     if look.obstacle:
         yield f"cannot change its role: {look.obstacle}", False
@@ -144,7 +144,7 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[Said]:
         yield f"was not seen to follow the writer at {seen.writer}: `failover database status` says why", True
 
 
-def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[Said]:
+def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
     """The limits of the policy that a copy cannot meet, because the writer archives too seldom."""
     if member.look.role is not MemberRole.COPY or not member.look.from_archive or seen.writer is None:
         return
@@ -164,7 +164,7 @@ def _of_archive(database: Database, member: MemberState, seen: Replication) -> I
         yield f"cannot meet {limit}, {database.max_lag_s:g} s: {cause}. {remedy}", False
 
 
-def _of_roles(database: Database, seen: Replication) -> Iterator[Said]:
+def _of_roles(database: Database, seen: Replication) -> Iterator[CheckSentence]:
     answering = [one for one in seen.members if not one.error and one.look.role is not MemberRole.UNKNOWN]
     writers = [one.cluster for one in answering if one.look.role is MemberRole.WRITER]
     systems = {one.look.system for one in answering if one.look.system}
@@ -186,7 +186,7 @@ def _of_roles(database: Database, seen: Replication) -> Iterator[Said]:
 
 def _of_manifests(
     database: Database, member: MemberState, manifests: Collection[Manifests]
-) -> Iterator[Said]:
+) -> Iterator[CheckSentence]:
     """A deploy keeps the role of a Cluster that exists. It creates a missing one as its manifest says."""
     if database.driver is not Driver.CLOUDNATIVE_PG or member.look.configured not in (
         MemberRole.COPY,

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from failover.kube.scaled_objects import GROUP, KIND
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
-from failover.model.delivery import REPLICAS_IGNORED, Delivery, Evidence, Tool
+from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
 from failover.model.inventory import WorkloadState
 
 SOURCES = {
@@ -16,8 +16,8 @@ SOURCES = {
 }
 """For each tool: its name, its word for a source, and when it writes."""
 DOUBTS = {
-    Evidence.DEFAULT: "1 is also the default",
-    Evidence.HIDDEN: "failover wrote it last",
+    Certainty.DEFAULT: "1 is also the default",
+    Certainty.HIDDEN: "failover wrote it last",
 }
 """Why an object does not show whether its manifest names the number."""
 
@@ -44,7 +44,7 @@ def put_back(state: WorkloadState) -> Iterator[str]:
     """A sentence for the replicas of a workload, and one for its autoscaler, where a tool would put them back."""
     ref, scaler = state.ref, state.autoscaler
     # A chart with an autoscaler usually leaves the replicas out.
-    if state.delivery is not None and (scaler is None or state.delivery.evidence is Evidence.NAMED):
+    if state.delivery is not None and (scaler is None or state.delivery.evidence is Certainty.NAMED):
         number = Number(group=ref.api.group, kind=ref.object_kind, name=ref.name, fields=(ref.api.field,))
         yield _sentence(state.delivery, f"the replicas of {ref}", number)
     if scaler is not None and scaler.delivery is not None:

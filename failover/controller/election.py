@@ -9,7 +9,7 @@ from failover.controller.journal_reader import JournalReader
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.peers import Peers
 from failover.controller.persistence import StatePersistence
-from failover.controller.policy_in_force import PolicyInForce
+from failover.controller.policy_in_force import ActivePolicy
 from failover.controller.standby import Standby
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
@@ -33,7 +33,7 @@ class Election:
     peers: Peers
     reader: JournalReader
     standby: Standby
-    in_force: PolicyInForce
+    in_force: ActivePolicy
     persistence: StatePersistence
     notifications: Dispatcher
     service: ServiceRows

@@ -14,7 +14,7 @@ from failover.controller.state.databases import NOT_ASKED
 from failover.controller.state.observed import NEVER, workloads_at, zone_names
 from failover.controller.watches.cause import Cause
 from failover.model.errors import TargetError
-from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZONE, Lack, Target
+from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZONE, Lack, UsedTarget
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.inventory import RightProblem
 from failover.model.policy import FenceMode
@@ -56,11 +56,11 @@ class Fitness:
         self.lacks: tuple[Lack, ...] = ()
         self.zones: tuple[str, ...] = ()
         self.checked = False
-        self._checks: dict[Target, Check] = {}
-        self._tasks: dict[Target, asyncio.Task[None]] = {}
-        self._doubted: dict[Target, float] = {}
+        self._checks: dict[UsedTarget, Check] = {}
+        self._tasks: dict[UsedTarget, asyncio.Task[None]] = {}
+        self._doubted: dict[UsedTarget, float] = {}
 
-    def doubt(self, target: Target) -> None:
+    def doubt(self, target: UsedTarget) -> None:
         """Another controller has begun to lack this. An earlier success here no longer proves that the two differ."""
         self._doubted[target] = self._context.now().mono
 
@@ -108,7 +108,7 @@ class Fitness:
             >= self._doubted.get((kind, name), NEVER)
         )
 
-    def _targets(self) -> Iterator[Target]:
+    def _targets(self) -> Iterator[UsedTarget]:
         """Without clusters that are down: no controller can use these."""
         context = self._context
         yield from ((ZONE, one.name) for one in context.policy.zones)
@@ -122,7 +122,7 @@ class Fitness:
         }
         yield from ((CLUSTER, one.name) for one in context.policy.fleet.clusters if one.name not in down)
 
-    def _why_unread(self, target: Target) -> str:
+    def _why_unread(self, target: UsedTarget) -> str:
         (kind, name), observed = target, self._context.observed
         if kind == ZONE:
             return observed.zone_errors.get(ZoneName(name), "")
@@ -132,13 +132,13 @@ class Fitness:
         unread = (f"{ref} is unknown: {why}" for ref, why in (seen.unread if seen else ()))
         return observed.inventory_errors.get(ClusterName(name)) or next(unread, "")
 
-    def _was_read(self, target: Target) -> bool:
+    def _was_read(self, target: UsedTarget) -> bool:
         (kind, name), observed = target, self._context.observed
         return kind == NOTIFIER or name in (observed.zones if kind == ZONE else observed.read_at)
 
     def _databases(
-        self, targets: Collection[Target], unread: Collection[Target]
-    ) -> Iterator[tuple[Target, str]]:
+        self, targets: Collection[UsedTarget], unread: Collection[UsedTarget]
+    ) -> Iterator[tuple[UsedTarget, str]]:
         """Those with a member that has been silent for a while. A cluster that is down or unread is named by itself."""
         context, now = self._context, self._context.now()
         usable = {one[1] for one in targets if one[0] == CLUSTER and one not in unread}
@@ -150,7 +150,7 @@ class Fitness:
                     yield (DATABASE, database.name), f"its member at {member.cluster} cannot be asked: {why}"
                     break
 
-    def _certificates(self) -> Iterator[tuple[Target, str, bool]]:
+    def _certificates(self) -> Iterator[tuple[UsedTarget, str, bool]]:
         """Credentials that work now, and soon will not. The last item says whether that pages."""
         context = self._context
         for cause in self._listener_causes(context.now().wall):
@@ -162,14 +162,14 @@ class Fitness:
         for one in context.ports.access_warnings:
             yield (CERTIFICATE, one.cluster), one.sentence, one.page
 
-    def _start_checks(self, ready: Collection[Target]) -> None:
+    def _start_checks(self, ready: Collection[UsedTarget]) -> None:
         """Clusters that do not answer may hold up other clusters, but no zone or notifier."""
         self._tasks = {target: task for target, task in self._tasks.items() if not task.done()}
         for target in (one for one in ready if one not in self._tasks and self._is_due(one)):
             if target[0] != CLUSTER or len(self._tasks) < CHECKS_AT_ONCE:
                 self._tasks[target] = start_task(partial(self._check, target), self._context.report_defect)
 
-    def _is_due(self, target: Target) -> bool:
+    def _is_due(self, target: UsedTarget) -> bool:
         last = self._checks.get(target)
         return (
             last is None
@@ -178,7 +178,7 @@ class Fitness:
             or last.generation != self._context.policy.generation
         )
 
-    async def _check(self, target: Target) -> None:
+    async def _check(self, target: UsedTarget) -> None:
         context, (kind, name), last = self._context, target, self._checks.get(target)
         began, generation = context.now().mono, context.policy.generation
         problem = "its check has failed; its log says why"

@@ -25,8 +25,7 @@ from failover.model.ports import Cluster, DNSZone, Sender
 from failover.model.records import CAPABILITIES, RecordType
 from failover.model.store_member import StoreMember
 from failover.planner.targets import no_capacity
-from failover.status.document import Cluster as ClusterRow
-from failover.status.document import Status, Vantage
+from failover.status.document import ClusterRow, Status, VantageRow
 from failover.status.of_members import layout_warnings, member_warnings
 
 if TYPE_CHECKING:
@@ -279,7 +278,7 @@ def _hides(cluster: ClusterRow) -> bool:
     return False
 
 
-def _why_away(vantage: Vantage) -> str:
+def _why_away(vantage: VantageRow) -> str:
     if vantage["state"] == "suspects itself":
         return "fewer than two of its references answer, so it is cut off; see to its network"
     since = " since the controller started" if vantage["state"] == "never seen" else ""

@@ -11,11 +11,11 @@ from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
 from failover.model.codec import canonical_json, from_newer, to_plain
 from failover.model.errors import StoreError
-from failover.model.fitness import PROOF, Lack, LivingController, Target, zone_gaps
+from failover.model.fitness import PROOF, Lack, LivingController, UsedTarget, zone_gaps
 from failover.model.observation import Observation, VantageReport
-from failover.model.ports import Replica
+from failover.model.ports import ReplicatedStore
 from failover.model.store_space import Space
-from failover.status.document import Controller as ControllerRow
+from failover.status.document import ControllerRow
 
 VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
 BLIND_S = 20.0
@@ -105,14 +105,14 @@ class Peers:
         """The observations in the last note of each controller that counted. Notes repeat each of them for `VOTES_KEPT_S`."""
         self._alive_at: dict[str, float] = {}
         self._better_since: dict[str, float] = {}
-        self._lacking_since: dict[tuple[str, Target], float] = {}
+        self._lacking_since: dict[tuple[str, UsedTarget], float] = {}
 
     def keep_vote(self, observation: Observation, ended_mono: float) -> None:
         self._votes.append((ended_mono, observation))
         while ended_mono - self._votes[0][0] > VOTES_KEPT_S:
             self._votes.popleft()
 
-    async def run(self, replica: Replica, name: str) -> None:
+    async def run(self, replica: ReplicatedStore, name: str) -> None:
         """`name`: of this controller's note, the same after a restart."""
         clock = self._context.ports.clock
         while True:

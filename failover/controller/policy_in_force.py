@@ -9,7 +9,7 @@ from failover.controller.own_vantage import OwnVantage
 from failover.controller.policy_watcher import NO_MANIFESTS, PolicySource
 from failover.controller.state.context import Context
 from failover.controller.state.duties import duties_of
-from failover.controller.state.probes import Probes
+from failover.controller.state.probes import ActiveProbes
 from failover.model.errors import FailoverError, StoreError
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.journal import PolicyLoaded
@@ -23,14 +23,14 @@ OpenTargets = Callable[[Policy], Awaitable[bool]]
 """Opens the clusters and zones that a policy names, and closes the others. True if any has changed."""
 
 
-class PolicyInForce:
+class ActivePolicy:
     """Raises at once if the context's policy cannot be put in force. The `follow` loops run until they are cancelled."""
 
     def __init__(
         self, context: Context, source: PolicySource, vantage: OwnVantage, open_targets: OpenTargets
     ) -> None:
         self._context, self._vantage, self._open_targets = context, vantage, open_targets
-        self.source, self.probes = source, Probes(context.ports, source.read_ca)
+        self.source, self.probes = source, ActiveProbes(context.ports, source.read_ca)
         self._observing = False
         self._changes: asyncio.Queue[Policy] = asyncio.Queue()
         self._opening = asyncio.Lock()

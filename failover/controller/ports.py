@@ -13,7 +13,7 @@ from failover.model.ports import (
     DatabaseDriver,
     DNSZone,
     Prober,
-    Replica,
+    ReplicatedStore,
     Sender,
     Store,
     Telemetry,
@@ -21,7 +21,7 @@ from failover.model.ports import (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ApiServer:
+class ApiAddress:
     """The address of a cluster's API server, for the control-plane probe. Holds no secret.
 
     `path`: under which it answers behind a proxy such as Rancher's; "" for the root.
@@ -58,10 +58,10 @@ class Ports:
     prober: Prober
     clusters: Mapping[ClusterName, Cluster]
     zones: Mapping[ZoneName, DNSZone]
-    api_servers: Mapping[ClusterName, ApiServer]
+    api_servers: Mapping[ClusterName, ApiAddress]
     identity: Identity
     sender: Sender | None = None
-    shared_store: Replica | None = None
+    shared_store: ReplicatedStore | None = None
     """The store again, if several controllers share it on etcd."""
     databases: Mapping[DatabaseName, DatabaseDriver] = field(default_factory=dict)
     closed_databases: Mapping[DatabaseName, str] = field(default_factory=dict)

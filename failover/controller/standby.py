@@ -9,7 +9,7 @@ from failover.controller.state.context import Context
 from failover.controller.status.document import STATUS_KEY
 from failover.model.codec import canonical_json
 from failover.model.errors import Conflict, StoreDoubt, StoreError
-from failover.model.ports import Replica
+from failover.model.ports import ReplicatedStore
 from failover.model.store_member import StoreMember
 from failover.status.document import Status
 
@@ -47,7 +47,7 @@ class Standby:
             context.doubt, self._peers.unfit = context.operator_state.doubt, ""
             self.followed_at = context.now().mono if shared and not shared.trouble else None
 
-    async def watch_members(self, shared: Replica) -> None:
+    async def watch_members(self, shared: ReplicatedStore) -> None:
         """Reads etcd's members for the status. Logs gRPC's own text once for each new trouble."""
         while True:
             known = {(one.address, one.trouble) for one in self.members}
@@ -58,7 +58,7 @@ class Standby:
                     self._context.emit_event("store.member-error", sentence, error=one.error)
             await self._context.ports.clock.sleep(MEMBERS_EVERY_S)
 
-    async def show_own_status(self, shared: Replica, status: Callable[[], Status]) -> None:
+    async def show_own_status(self, shared: ReplicatedStore, status: Callable[[], Status]) -> None:
         """While etcd is out of reach, replaces the leader's old status in the local copy by this controller's own."""
         context = self._context
         while True:

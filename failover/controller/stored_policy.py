@@ -31,7 +31,7 @@ REVISIONS_KEY = "policy"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Revision:
+class PolicyRevision:
     """One push. `request`: its id, "" for a local one. `revoked`: the digests of users' tokens that it has removed."""
 
     number: int
@@ -45,11 +45,11 @@ class Revision:
     """Whether an application is open to team pushes."""
 
 
-async def revisions_in(store: Store) -> tuple[int, list[Revision]]:
+async def revisions_in(store: Store) -> tuple[int, list[PolicyRevision]]:
     """(version of their document, the revisions that are kept, oldest first). Raises StoreError."""
     version, text = await store.get(REVISIONS_KEY) or (0, "[]")
     try:
-        return version, msgspec.json.decode(text, type=list[Revision])
+        return version, msgspec.json.decode(text, type=list[PolicyRevision])
     except msgspec.DecodeError as error:
         raise StoreDoubt(f"the list of policy revisions is damaged: {error}") from None
 
@@ -70,7 +70,7 @@ async def read_bundle(store: Store, number: int) -> Bundle:
     return found
 
 
-async def save_revision(store: Store, bundle: Bundle, revision: Revision, epoch: Epoch | None) -> None:
+async def save_revision(store: Store, bundle: Bundle, revision: PolicyRevision, epoch: Epoch | None) -> None:
     """Raises StoreError, and UsageError if the store's latest revision is not the one before."""
     version, known = await revisions_in(store)
     if (known[-1].number if known else 0) != revision.number - 1:

@@ -11,12 +11,12 @@ from failover.controller.switch_checks import discover_switch
 from failover.controller.zone_checks import chosen_zones
 from failover.dnszones import open_zone
 from failover.dnszones.adapter import ZoneAdapter
-from failover.dnszones.http.listing import Listed, Listing, obstacles_of, routing_records, with_names_of
+from failover.dnszones.http.listing import Listed, ListedNames, obstacles_of, routing_records, with_names_of
 from failover.dnszones.http.provider_records import ProviderRecords
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.neighbours import delegation_of, owner_sentences
 from failover.dnszones.steering.members import Steering, clusters_by_identifier, endpoints_of
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord, endpoint_key
 from failover.dnszones.switches.memory import Documents, no_documents
 from failover.dnszones.switches.zone import SwitchZone
 from failover.model.dns_names import absolute_name
@@ -69,7 +69,7 @@ async def discover(policy: Policy, zone: str, documents: Documents = no_document
             listed, notes = await opened.list_all(), list[str]()
             checks = await opened.checks_of([one for item in listed.values() for one in item.routed])
         else:
-            (listed, notes), checks = await _of_the_policy(policy, opened), Checks()
+            (listed, notes), checks = await _of_the_policy(policy, opened), HealthCheckIds()
     finally:
         await opened.close()
     names, others = await asyncio.to_thread(lambda: _Survey(policy, entry, listed, checks).rows())
@@ -96,7 +96,7 @@ async def _of_the_policy(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, lis
 class _Survey:
     """One listing of a zone."""
 
-    def __init__(self, policy: Policy, entry: Zone, listed: Listed, checks: Checks) -> None:
+    def __init__(self, policy: Policy, entry: Zone, listed: Listed, checks: HealthCheckIds) -> None:
         self._policy, self._entry, self._listed, self._checks = policy, entry, listed, checks
         self._apex, self._endpoints = absolute_name(entry.apex), with_names_of(listed, endpoints_of(policy))
         self._values = {key: item.values for key, item in listed.items()}
@@ -175,9 +175,9 @@ class _Survey:
         """The nearest TTL that a policy may have."""
         return min(max(ttl, CAPABILITIES[self._entry.provider].minimum_ttl), TTL_MAX_S)
 
-    def _judge(self, name: DNSName, checks: Checks, *, written: bool) -> tuple[RecordSet | None, str]:
+    def _judge(self, name: DNSName, checks: HealthCheckIds, *, written: bool) -> tuple[RecordSet | None, str]:
         """The record set as a run reads it, and why no run can change it."""
-        listing = Listing.of(with_only(self._policy, [name]), name.zone).through(self._listed)
+        listing = ListedNames.of(with_only(self._policy, [name]), name.zone).through(self._listed)
         obstacle = self._obstacles[written].get(name.name, "")
         held = listing.record_set((name.name, name.record_type.value), self._listed, checks, obstacle)
         cname = self._listed.get((name.name, RecordType.CNAME.value))

@@ -48,7 +48,7 @@ BY_WEIGHT = ("a member goes off by weight 0", "its weight brings it back")
 BY_CHECK = ("a member goes off by the failing check", "without that check it comes back")
 
 
-class Result(StrEnum):
+class SelftestResult(StrEnum):
     """`UNKNOWN`: it could not be seen. `SKIPPED`: nothing in the policy relies on it, or only a drill can try it."""
 
     HOLDS = "holds"
@@ -57,7 +57,7 @@ class Result(StrEnum):
     SKIPPED = "skipped"
 
 
-Verdict = tuple[Result, str]
+SelftestAnswer = tuple[SelftestResult, str]
 Tell = Callable[[str], None]
 
 
@@ -92,7 +92,9 @@ async def selftest(
         "zone": zone,
         "scratch": scratch_root(entry.apex),
         "left_over": left,
-        "passed": all(row["result"] in (Result.HOLDS, Result.SKIPPED) for row in test.rows.values()),
+        "passed": all(
+            row["result"] in (SelftestResult.HOLDS, SelftestResult.SKIPPED) for row in test.rows.values()
+        ),
         "results": list(test.rows.values()),
     }
 
@@ -117,7 +119,7 @@ class _Selftest:
         self.rows: dict[str, dict[str, Any]] = {}
         by_check = BY_CHECK if able.health_checked else ()
         for one in (CREATED, *self._switched[scratch.members], *by_check, STALE_CHANGE, STALE_FENCE, REMOVED):
-            self._note(one, (Result.UNKNOWN, "not tried, because an earlier step did not hold"))
+            self._note(one, (SelftestResult.UNKNOWN, "not tried, because an earlier step did not hold"))
 
     async def run(self, policy: Policy) -> None:
         if BY_CHECK[0] in self.rows:
@@ -139,20 +141,20 @@ class _Selftest:
         began, entry = self._scratch.mono(), self._scratch.entry
         try:
             verdict = (
-                Result.HOLDS,
+                SelftestResult.HOLDS,
                 f"{counted(await self._scratch.remove(of_others=False), 'record set')} deleted",
             )
         except Displaced as error:
-            verdict = Result.UNKNOWN, str(error)
+            verdict = SelftestResult.UNKNOWN, str(error)
         except TargetError as error:
             verdict = (
-                Result.UNKNOWN,
+                SelftestResult.UNKNOWN,
                 f"{error}. The next selftest removes what is left below {scratch_root(entry.apex)}",
             )
         self._note(REMOVED, verdict, began)
         self._tell(verdict[1])
 
-    def _note(self, assumption: str, verdict: Verdict, began: float | None = None) -> None:
+    def _note(self, assumption: str, verdict: SelftestAnswer, began: float | None = None) -> None:
         self.rows[assumption] = {
             "assumption": assumption,
             "result": verdict[0].value,
@@ -160,7 +162,7 @@ class _Selftest:
             "detail": without_name(verdict[1], self._zone.name),
         }
 
-    async def _try(self, assumption: str, attempt: Callable[[], Awaitable[Verdict]]) -> bool:
+    async def _try(self, assumption: str, attempt: Callable[[], Awaitable[SelftestAnswer]]) -> bool:
         """Whether it holds. A verdict counts only if the scratch records are still ours afterwards."""
         began = self._scratch.mono()
         try:
@@ -168,8 +170,8 @@ class _Selftest:
             if self._created:
                 await self._scratch.read([], self._scratch.other)
         except TargetError as error:
-            self._note(assumption, (Result.UNKNOWN, await self._displaced() or str(error)))
-        return bool(self.rows[assumption]["result"] == Result.HOLDS)
+            self._note(assumption, (SelftestResult.UNKNOWN, await self._displaced() or str(error)))
+        return bool(self.rows[assumption]["result"] == SelftestResult.HOLDS)
 
     async def _displaced(self) -> str:
         with suppress(TargetError):
@@ -189,21 +191,21 @@ class _Selftest:
             return
         names = (one for item in policy.applications for one in item.dns if one.zone == self._zone.name)
         held = await self._zone.read([(one.name, one.record_type.value) for one in names if one.steered], ())
-        verdict = Result.SKIPPED, "no name of the policy has latency or failover members"
+        verdict = SelftestResult.SKIPPED, "no name of the policy has latency or failover members"
         if any(one.routing in (Routing.LATENCY, Routing.FAILOVER) for one in held.record_sets):
             missing = f"there is no such check yet: `failover dns prepare {self._zone.name}` creates it"
-            verdict = Result.UNKNOWN, checks.unknown or missing
+            verdict = SelftestResult.UNKNOWN, checks.unknown or missing
         for one in BY_CHECK:
             self._note(one, verdict)
 
     # -- as the name servers see it ------------------------------------------------------------------------------------
 
-    async def _create(self) -> Verdict:
+    async def _create(self) -> SelftestAnswer:
         made = [self._scratch.plain, *self._switched]
         try:
             await self._scratch.change([(None, one) for one in made], None)
         except (LocalFault, Rejected) as error:
-            return Result.FAILS, str(error)
+            return SelftestResult.FAILS, str(error)
         self._created = True
         held, _ = await self._scratch.read(made)
         return await self._wait_for(held)
@@ -212,13 +214,13 @@ class _Selftest:
         """All names change at once, and each is watched by itself."""
         sending = asyncio.ensure_future(self._send_switch(on=on))
 
-        async def watch(name: str) -> Verdict:
+        async def watch(name: str) -> SelftestAnswer:
             return await self._wait_for([(await asyncio.shield(sending))[name]])
 
         watched = [
             self._try(rows[on], partial(watch, one.name))
             for one, rows in self._switched.items()
-            if not on or self.rows[rows[0]]["result"] == Result.HOLDS
+            if not on or self.rows[rows[0]]["result"] == SelftestResult.HOLDS
         ]
         try:
             await asyncio.gather(*watched)
@@ -233,12 +235,12 @@ class _Selftest:
         await self._scratch.change(moves, fence)
         return {after.name: after for _, after in moves}
 
-    async def _wait_for(self, wanted: Sequence[RecordSet]) -> Verdict:
+    async def _wait_for(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
         began = self._scratch.mono()
         while True:
             verdict = await self._look(wanted)
             waited_s = self._scratch.mono() - began
-            if verdict[0] is Result.HOLDS or not self._servers():
+            if verdict[0] is SelftestResult.HOLDS or not self._servers():
                 return verdict
             if waited_s >= self._patience_s:
                 return verdict[0], f"after {waited_s:.0f} s: {verdict[1]}"
@@ -250,49 +252,49 @@ class _Selftest:
         entry = self._scratch.entry
         return len(entry.resolvers if self._zone.private else entry.authoritative)
 
-    async def _look(self, wanted: Sequence[RecordSet]) -> Verdict:
+    async def _look(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
         """Resolvers are asked only once the API has the change: they would keep the answer that a name does not exist."""
         answers, private = await self._zone.verify(wanted), self._zone.private
         if not self._servers():
             return (
-                Result.UNKNOWN,
+                SelftestResult.UNKNOWN,
                 f"no server can be asked: list one under `{'resolvers' if private else 'authoritative'}`",
             )
         if private and all(one.matches for one in answers):
             answers += await self._zone.ask_resolvers(wanted)
         if wrong := next((one for one in answers if one.answered and not one.matches), None):
-            return Result.FAILS, f"{wrong.server}: {wrong.detail}"
+            return SelftestResult.FAILS, f"{wrong.server}: {wrong.detail}"
         if silent := next((one for one in answers if not one.answered and not one.delegated), None):
-            return Result.UNKNOWN, f"{silent.server} is silent: {silent.detail}"
+            return SelftestResult.UNKNOWN, f"{silent.server} is silent: {silent.detail}"
         for held in (one for one in wanted if one.steered):
             if trouble := await self._look_at_members(held):
                 return trouble
         unseen = "".join(f"; not at {one.server}" for one in answers if not one.answered)
         return (
-            Result.HOLDS,
+            SelftestResult.HOLDS,
             f"seen at {counted(self._servers(), 'resolver' if private else 'name server')}{unseen}",
         )
 
-    async def _look_at_members(self, held: RecordSet) -> Verdict | None:
+    async def _look_at_members(self, held: RecordSet) -> SelftestAnswer | None:
         """None if the members that are on are answered, and no other."""
         for _ in range(ROUNDS if held.resting else 1):
             each_off = [replace(held, weights=weights) for weights in ((0, 1), (1, 0))]
             found = await self._zone.fallbacks(each_off)
             if unknown := next((one for one in found if one.unknown), None):
-                return Result.UNKNOWN, unknown.unknown
+                return SelftestResult.UNKNOWN, unknown.unknown
             if not found:
-                return Result.FAILS, f"no server answers for {held.name}"
+                return SelftestResult.FAILS, f"no server answers for {held.name}"
             given = {one.cluster: one.server for one in found}
             victim = self._victims.setdefault(held.name, min(given))
             if victim in given and victim not in held.answered:
-                return Result.FAILS, f"{given[victim]} still answers with the member that is off"
+                return SelftestResult.FAILS, f"{given[victim]} still answers with the member that is off"
             if victim not in given and victim in held.answered:
-                return Result.FAILS, "no server answers with the member that is on again"
+                return SelftestResult.FAILS, "no server answers with the member that is on again"
         return None
 
     # -- compare and swap ----------------------------------------------------------------------------------------------
 
-    async def _stale_change(self) -> Verdict:
+    async def _stale_change(self) -> SelftestAnswer:
         """The owner edits one of two names after they were read, and leaves the fence as it is."""
         scratch = self._scratch
         (plain, members), fence = await scratch.read([scratch.plain, scratch.members], scratch.other)
@@ -305,14 +307,14 @@ class _Selftest:
         await scratch.change([(held, edited)], fence, fence)
         moves = [(one, _switched(one, ADDRESSES[0], on=False)) for one in (plain, members)]
         verdict = await self._refused(moves, fence)
-        if verdict[0] is Result.HOLDS and not self._zone.capabilities.compares:
+        if verdict[0] is SelftestResult.HOLDS and not self._zone.capabilities.compares:
             return (
-                Result.HOLDS,
+                SelftestResult.HOLDS,
                 "nothing was written, because failover reads the records again right before a change",
             )
         return verdict
 
-    async def _stale_fence(self) -> Verdict:
+    async def _stale_fence(self) -> SelftestAnswer:
         """A newer leader raises the fence after it was read, and leaves the records as they are."""
         scratch = self._scratch
         (plain,), fence = await scratch.read([scratch.plain], scratch.other)
@@ -321,22 +323,27 @@ class _Selftest:
             scratch.other.rereads = False
         return await self._refused([(plain, replace(plain, values=("192.0.2.4",)))], fence)
 
-    async def _refused(self, moves: Sequence[tuple[RecordSet, RecordSet]], fence: FenceRecord) -> Verdict:
+    async def _refused(
+        self, moves: Sequence[tuple[RecordSet, RecordSet]], fence: FenceRecord
+    ) -> SelftestAnswer:
         """Sends the change by the adapter that has not seen the edit, so that only the provider can refuse it."""
         scratch, names = self._scratch, [before for before, _ in moves]
         before = await scratch.read(names)
         try:
             await scratch.change(moves, fence, by=scratch.other)
-            verdict = Result.FAILS, "the provider accepted it, so a run could overwrite what it has not read"
+            verdict = (
+                SelftestResult.FAILS,
+                "the provider accepted it, so a run could overwrite what it has not read",
+            )
         except (Conflict, FencedOff):
-            verdict = Result.HOLDS, "nothing was written"
+            verdict = SelftestResult.HOLDS, "nothing was written"
         except Rejected as error:
             verdict = (
-                Result.FAILS,
+                SelftestResult.FAILS,
                 f"the refusal does not read as a conflict, so a run would not plan again: {error}",
             )
-        if verdict[0] is Result.HOLDS and await scratch.read(names) != before:
-            return Result.FAILS, "the provider refused it, and wrote a part of it"
+        if verdict[0] is SelftestResult.HOLDS and await scratch.read(names) != before:
+            return SelftestResult.FAILS, "the provider refused it, and wrote a part of it"
         return verdict
 
 

@@ -68,7 +68,7 @@ def secret_in(header: str) -> str:
         return ""
 
 
-class Admission:
+class Login:
     """Admits the password, and the tokens of users as the acting controller has stored them."""
 
     def __init__(self, state: Path, password: str) -> None:

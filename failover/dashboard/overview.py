@@ -9,11 +9,11 @@ from failover.status import drill_texts as drill_texts
 from failover.status import service_texts as service_texts
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
-from failover.status.database_rows import Database
+from failover.status.database_rows import DatabaseRow
 from failover.status.database_texts import role_text as role_text
 from failover.status.database_texts import safe_until_text as safe_until_text
-from failover.status.document import Application, Cluster, Details, Run, Status
-from failover.status.drill_rows import Promise
+from failover.status.document import ApplicationRow, ClusterRow, Details, RunRow, Status
+from failover.status.drill_rows import ObjectiveRow
 from failover.status.headline import headline_of
 from failover.status.off_target import intended_beside_ready as intended_beside_ready
 from failover.status.offers import untold
@@ -78,17 +78,17 @@ def headline(status: Status, conditions: Sequence[Condition]) -> Headline:
     )
 
 
-def dead_in(application: Application) -> list[str]:
+def dead_in(application: ApplicationRow) -> list[str]:
     """Clusters to which its names send clients, and which do not serve them."""
     return [one["cluster"] for one in application["clusters"] if one.get("published") and not one["serves"]]
 
 
-def databases(status: Status) -> list[Database]:
+def databases(status: Status) -> list[DatabaseRow]:
     """Those with trouble come first."""
     return sorted(status.get("databases", ()), key=lambda one: not one["findings"])
 
 
-def promises(status: Status) -> list[Promise]:
+def promises(status: Status) -> list[ObjectiveRow]:
     """Broken ones come first."""
     found = status["drills"]["promises"] if "drills" in status else []
     return sorted(found, key=lambda one: not drill_texts.is_broken(one))
@@ -102,7 +102,7 @@ def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
     return sorted(kept, key=lambda one: SEVERITIES.index(one.severity))
 
 
-def foremost_run(status: Status, now: float) -> Run | None:
+def foremost_run(status: Status, now: float) -> RunRow | None:
     """An open run, or else one that has just ended. Preparations come last."""
     found = [run for run in status["runs"] if run["state"] in OPEN]
     found = found or [
@@ -117,7 +117,7 @@ def foremost_run(status: Status, now: float) -> Run | None:
 class ClusterRow:
     """`votes`: for each vantage, its vote on the data plane and on the control plane."""
 
-    cluster: Cluster
+    cluster: ClusterRow
     tone: str
     votes: list[tuple[str, str]]
     note: str
@@ -137,7 +137,7 @@ def fleet_rows(status: Status) -> tuple[list[ClusterRow], list[RegionRow]]:
     ordered = sorted(status["clusters"], key=lambda one: (one["verdict"] not in NOT_SERVING, not _tone(one)))
     large = len(ordered) > FOLD_ABOVE
     single = [one for one in ordered if not large or one["verdict"] != "HEALTHY" or _note(one)]
-    names, folded = {one["name"] for one in single}, dict[str, list[Cluster]]()
+    names, folded = {one["name"] for one in single}, dict[str, list[ClusterRow]]()
     for one in status["clusters"]:
         if one["name"] not in names:
             folded.setdefault(one["region"], []).append(one)
@@ -157,7 +157,7 @@ def fleet_rows(status: Status) -> tuple[list[ClusterRow], list[RegionRow]]:
     )
 
 
-def _region_row(name: str, clusters: Sequence[Cluster], *, more: bool) -> RegionRow:
+def _region_row(name: str, clusters: Sequence[ClusterRow], *, more: bool) -> RegionRow:
     known = all(one["replicas_ready"] is not None for one in clusters)
     ready, wanted = (
         sum(one["replicas_ready"] or 0 for one in clusters),
@@ -167,13 +167,13 @@ def _region_row(name: str, clusters: Sequence[Cluster], *, more: bool) -> Region
     return RegionRow(name=name, clusters=count, ready=f"{ready} / {wanted}" if known else None)
 
 
-def _tone(cluster: Cluster) -> str:
+def _tone(cluster: ClusterRow) -> str:
     if cluster["verdict"] in NOT_SERVING:
         return "lost"
     return "wait" if verdict_shown(cluster) not in ("HEALTHY", "SERVING") and reachable(cluster) else ""
 
 
-def _note(cluster: Cluster) -> str:
+def _note(cluster: ClusterRow) -> str:
     until = cluster["hold_down_until"]
     found = (
         f"held down until {until[11:19]}" if until else "",
@@ -186,14 +186,14 @@ def _note(cluster: Cluster) -> str:
     return ", ".join(filter(None, found))
 
 
-def _votes(cluster: Cluster, vantages: Sequence[str]) -> list[tuple[str, str]]:
+def _votes(cluster: ClusterRow, vantages: Sequence[str]) -> list[tuple[str, str]]:
     said = {
         (one["signal"], vote["vantage"]): vote["vote"] for one in cluster["signals"] for vote in one["votes"]
     }
     return [(said.get(("D", name), "unknown"), said.get(("C", name), "unknown")) for name in vantages]
 
 
-def applications(status: Status) -> list[Application]:
+def applications(status: Status) -> list[ApplicationRow]:
     """Those with a dead address first, then those that fail, then those that lack replicas."""
     return sorted(
         status["applications"],

@@ -38,7 +38,7 @@ PROSE_MAX = 2000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Page:
+class HtmlPage:
     """`clock`, `age_s`: of its data."""
 
     html: str
@@ -103,26 +103,26 @@ def _render(template: str, *, depth: int = 0, **values: Any) -> str:
     return _templates().get_template(template).render(root="../" * depth or "./", **values)
 
 
-def _live(template: str, status: Status, now: float, trouble: str, **values: Any) -> Page:
+def _live(template: str, status: Status, now: float, trouble: str, **values: Any) -> HtmlPage:
     stale = bool(trouble) or not is_current(status)
     if stale and not trouble:
         holder = status["leader"].get("holder")
         trouble = f"controller {holder}: {status.get('controller')}"
     at = datetime.fromisoformat(status["at"])
     html = _render(template, status=status, now=now, at=at, stale=stale, live=True, trouble=trouble, **values)
-    return Page(html=html, clock=f"{_time_of_day(at)} UTC", age_s=max(0.0, now - at.timestamp()))
+    return HtmlPage(html=html, clock=f"{_time_of_day(at)} UTC", age_s=max(0.0, now - at.timestamp()))
 
 
 def overview_page(
     status: Status, run: RunView | None, now: float, *, trouble: str = "", user: User | None = None
-) -> Page:
+) -> HtmlPage:
     """`trouble`: why this status is the last that could be read. `user`: who has logged in with a token."""
     conditions = conditions_of(status, now)
     tasks = tasks_of(status, conditions, now, user)
     return _live("overview.html", status, now, trouble, conditions=conditions, tasks=tasks, run=run)
 
 
-def run_page(run: RunView, status: Status, now: float) -> Page:
+def run_page(run: RunView, status: Status, now: float) -> HtmlPage:
     return _live("run.html", status, now, "", depth=1, run=run)
 
 
@@ -142,16 +142,16 @@ def drill_page(made: DrillReport) -> str:
     return _offline("drill.html", made=made, pictures=bars_of(made), trend=trend_of(made), untimed=UNTIMED)
 
 
-def trouble_page(trouble: str, *, depth: int = 0) -> Page:
+def trouble_page(trouble: str, *, depth: int = 0) -> HtmlPage:
     """For a store from which no status was ever read."""
-    return Page(html=_render("trouble.html", depth=depth, stale=True, live=True, trouble=trouble))
+    return HtmlPage(html=_render("trouble.html", depth=depth, stale=True, live=True, trouble=trouble))
 
 
-def not_found(sentence: str, *, depth: int) -> Page:
-    return Page(html=_render("text.html", depth=depth, title=sentence, body=""), status=404)
+def not_found(sentence: str, *, depth: int) -> HtmlPage:
+    return HtmlPage(html=_render("text.html", depth=depth, title=sentence, body=""), status=404)
 
 
-def runbook_page(name: str) -> Page:
+def runbook_page(name: str) -> HtmlPage:
     """A runbook of this release. Its links to the manual stay text: the manual is not served."""
     from markdown_it import MarkdownIt
 
@@ -161,4 +161,4 @@ def runbook_page(name: str) -> Page:
     title, _, text = file.read_text(encoding="utf-8").partition("\n")
     text = re.sub(r"\[([^\]]+)\]\(\.\./([^)#]+)[^)]*\)", r"\1 (\2)", text)
     body = Markup(MarkdownIt("js-default").render(text))  # noqa: S704 - it escapes HTML
-    return Page(html=_render("text.html", depth=1, title=title.lstrip("# "), body=body))
+    return HtmlPage(html=_render("text.html", depth=1, title=title.lstrip("# "), body=body))

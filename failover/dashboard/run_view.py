@@ -10,7 +10,7 @@ from failover.execution.runs.report import RunReport, report
 from failover.model.journal import JournalEntry, Run, RunState
 from failover.model.plan import Plan
 from failover.model.steps import ChangeRecordsStep, Phase
-from failover.status.document import Run as RunRow
+from failover.status.document import RunRow
 
 BAR_MIN = 0.6
 """Percent of the width: a phase of milliseconds stays visible."""

@@ -9,9 +9,9 @@ from pathlib import Path
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from failover.dashboard.access import Admission, names_loopback
-from failover.dashboard.pages import CLOCK, STATIC, Page, not_found, runbook_page
-from failover.dashboard.source import Source
+from failover.dashboard.access import Login, names_loopback
+from failover.dashboard.pages import CLOCK, STATIC, HtmlPage, not_found, runbook_page
+from failover.dashboard.source import StoreSource
 from failover.web.bounded_listener import welcome
 
 HEADERS = {
@@ -27,9 +27,9 @@ WRONG_PASSWORD_S = 1.0
 VIEWERS_MAX = 256
 
 
-def dashboard_app(state: Path, admission: Admission | None = None) -> web.Application:
+def dashboard_app(state: Path, admission: Login | None = None) -> web.Application:
     """Without an admission, only requests for a loopback name are answered."""
-    source, worker = Source(state), ThreadPoolExecutor(max_workers=1)
+    source, worker = StoreSource(state), ThreadPoolExecutor(max_workers=1)
 
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -50,7 +50,7 @@ def dashboard_app(state: Path, admission: Admission | None = None) -> web.Applic
         welcome(request, "viewers", VIEWERS_MAX)
         return await handler(request)
 
-    def showing(make: Callable[[str], Page]) -> Handler:
+    def showing(make: Callable[[str], HtmlPage]) -> Handler:
         async def handle(request: web.Request) -> web.Response:
             page = await asyncio.get_running_loop().run_in_executor(
                 worker, make, request.match_info.get("name", "")
@@ -94,7 +94,7 @@ async def _static(request: web.Request) -> web.Response:
     return web.Response(body=(STATIC / name).read_bytes(), content_type=FILES[name], charset="utf-8")
 
 
-def _response(request: web.Request, page: Page) -> web.Response:
+def _response(request: web.Request, page: HtmlPage) -> web.Response:
     """The ETag leaves out the time of the data, which also travels in a header: an unchanged fleet costs no body."""
     tag = f'W/"{hashlib.sha256(page.html.encode()).hexdigest()[:32]}"'
     headers = {"ETag": tag, "Failover-Age": f"{page.age_s:.1f}", "Failover-Clock": page.clock}

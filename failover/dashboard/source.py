@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 RUNS_KEPT = 4
 
 
-class Source:
+class StoreSource:
     """The store is opened for each page: it may have been restored or replaced."""
 
     def __init__(self, state: Path) -> None:
@@ -31,7 +31,7 @@ class Source:
         self._last: Status | None = None
         self._runs: dict[str, tuple[list[JournalEntry], RunView]] = {}
 
-    def overview(self, user: User | None = None) -> pages.Page:
+    def overview(self, user: User | None = None) -> pages.HtmlPage:
         """While the store cannot be read, the last status stands in grey under the reason."""
         now = time.time()
         try:
@@ -56,7 +56,7 @@ class Source:
         except NoStore:
             return None
 
-    def run(self, name: str) -> pages.Page:
+    def run(self, name: str) -> pages.HtmlPage:
         now = time.time()
         try:
             with open_reader(self._state) as reader, of_this_version():

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from failover.dnszones.conflicts import explain_conflict
 from failover.dnszones.neighbours import Around
-from failover.dnszones.readback.delegated_servers import DelegatedServers, Published
+from failover.dnszones.readback.delegated_servers import DelegatedServers, PublishedServers
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
 from failover.dnszones.switches.memory import Documents
@@ -26,7 +26,7 @@ from failover.model.records import (
     ZoneChange,
 )
 from failover.model.scratch_names import is_scratch
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 
 class ZoneAdapter(DNSZone, ABC):
@@ -62,7 +62,7 @@ class ZoneAdapter(DNSZone, ABC):
         )
 
     @abstractmethod
-    async def _published(self) -> Published:
+    async def _published(self) -> PublishedServers:
         """The zone's own name servers. Raises TargetError."""
 
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -106,7 +106,7 @@ class ZoneAdapter(DNSZone, ABC):
             )
 
     async def _ask_servers(
-        self, ask: Callable[[NameServer, bool], Awaitable[ServerAnswer]]
+        self, ask: Callable[[ZoneServer, bool], Awaitable[ServerAnswer]]
     ) -> tuple[ServerAnswer, ...]:
         """Ask all servers at once: those under `authoritative`, in that order, then the others that clients are sent to.
 

@@ -11,7 +11,7 @@ HTTPS = "HTTPS"
 HINTS = {RecordType.A: "ipv4hint", RecordType.AAAA: "ipv6hint"}
 
 
-class Binding(NamedTuple):
+class ServiceBinding(NamedTuple):
     """The first fields of an HTTPS or SVCB record. `target`: "" for the record's own name. `alias`: AliasMode."""
 
     target: str
@@ -19,11 +19,11 @@ class Binding(NamedTuple):
     parameters: str
 
 
-def binding_of(text: str, owner: str) -> Binding:
+def binding_of(text: str, owner: str) -> ServiceBinding:
     """The record in a zone file's text. A record that is not understood has no target and no parameters."""
     priority, target, parameters = (*text.split(maxsplit=2), "", "", "")[:3]
     target = target.lower()
-    return Binding(
+    return ServiceBinding(
         target="" if target in (".", owner) else target, alias=priority == "0", parameters=parameters
     )
 

@@ -14,7 +14,7 @@ from failover.model.errors import TargetError
 from failover.model.expiry import expiry
 from failover.model.inventory import RightProblem
 from failover.model.records import ServerAnswer
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 Question = tuple[dns.name.Name, dns.rdatatype.RdataType]
 
@@ -46,7 +46,7 @@ async def check_servers(zone: Zone, delegated: DelegatedServers, serial: int | N
     answers = await asyncio.gather(*(_check_server(zone, server, serial) for server in zone.authoritative))
     problems = [sentence for sentences in answers for sentence in sentences]
 
-    async def ask(server: NameServer, own: bool) -> ServerAnswer:
+    async def ask(server: ZoneServer, own: bool) -> ServerAnswer:
         found = await _check_server(zone, server, serial if own else None)
         return ServerAnswer(
             server=f"{server.address} port {server.port}",
@@ -60,7 +60,7 @@ async def check_servers(zone: Zone, delegated: DelegatedServers, serial: int | N
     return problems + [f"{item.server}: {item.detail}" for item in answered if not item.matches]
 
 
-async def _check_server(zone: Zone, server: NameServer, serial: int | None) -> list[str]:
+async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> list[str]:
     where = f"name server {server.address} port {server.port}"
     asker = Asker(server, timeout_s=zone.timeout_s)
     try:

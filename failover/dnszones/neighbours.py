@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from failover.dnszones.address_hints import HINTS, HTTPS, Binding, binding_of, hinted
+from failover.dnszones.address_hints import HINTS, HTTPS, ServiceBinding, binding_of, hinted
 from failover.dnszones.steering.routing_records import endpoint_key
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ZoneName
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, RecordType
 
-Key = tuple[str, str]
-Records = Mapping[Key, tuple[str, ...]]
+RecordKey = tuple[str, str]
+RecordValues = Mapping[RecordKey, tuple[str, ...]]
 """Values in a zone file's text, by absolute name and type."""
 
 ADDRESSES = (RecordType.A, RecordType.AAAA)
@@ -41,7 +41,7 @@ OCTODNS = "*octodns*"
 OCTODNS_LABEL = "_owner"
 
 
-class Finding(NamedTuple):
+class NameFinding(NamedTuple):
     """`stays`: clients certainly stay at one of our clusters, or the change will be undone."""
 
     sentence: str
@@ -86,9 +86,9 @@ class Around:
         return ", ".join(dict.fromkeys(cluster for cluster in found if cluster))
 
 
-def questions(names: Sequence[Key], apex: str) -> tuple[Key, ...]:
+def questions(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
     """What to ask a server that cannot list its zone."""
-    wanted: list[Key] = [(f"{WILDCARD}{apex}", kind.value) for kind in WIRE_TYPES]
+    wanted: list[RecordKey] = [(f"{WILDCARD}{apex}", kind.value) for kind in WIRE_TYPES]
     for name, kind in names:
         marks = [name, f"{kind.lower()}-{name}", f"edns-{kind.lower()}.{name}"]
         marks.append(f"{OCTODNS_LABEL}.{kind.lower()}.{name.replace(WILDCARD, '_wildcard.')}")
@@ -97,7 +97,9 @@ def questions(names: Sequence[Key], apex: str) -> tuple[Key, ...]:
     return tuple(dict.fromkeys(wanted))
 
 
-def findings(names: Sequence[Key], records: Records, around: Around, apex: str) -> list[Finding]:
+def findings(
+    names: Sequence[RecordKey], records: RecordValues, around: Around, apex: str
+) -> list[NameFinding]:
     """Everything around these names that a person should know before a disaster."""
     steered = {name for name, kind in names if kind == RecordType.STEERED}
     plain = list(dict.fromkeys(name for name, _ in names if name not in steered))
@@ -105,7 +107,7 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
     marked = owner_sentences(plain, records, around.create_only)
     told = (*marked.values(), *(delegation_of(name, records, apex) for name in plain))
     found = [
-        *(Finding(sentence, stays=True) for sentence in told if sentence),
+        *(NameFinding(sentence, stays=True) for sentence in told if sentence),
         *_encrypted_marks([name for name in plain if name not in around.create_only], records),
         *_hidden_by_fences(managed, records, around, apex),
     ]
@@ -128,7 +130,9 @@ def findings(names: Sequence[Key], records: Records, around: Around, apex: str) 
 # -- other tools -------------------------------------------------------------------------------------------------------
 
 
-def owner_sentences(names: Collection[str], records: Records, create_only: Collection[str]) -> dict[str, str]:
+def owner_sentences(
+    names: Collection[str], records: RecordValues, create_only: Collection[str]
+) -> dict[str, str]:
     """By name, why another tool would change it back. Its mark is a TXT record at the name, or at the name with a prefix or suffix."""
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     found: dict[str, str] = {}
@@ -154,7 +158,7 @@ def owner_sentences(names: Collection[str], records: Records, create_only: Colle
     return found
 
 
-def _encrypted_marks(names: Collection[str], records: Records) -> Iterator[Finding]:
+def _encrypted_marks(names: Collection[str], records: RecordValues) -> Iterator[NameFinding]:
     """With `--txt-encrypt-enabled`, a mark is base64 alone. At the name itself, that is more often a token of another service."""
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     for (mark, kind), values in sorted(records.items()):
@@ -164,7 +168,7 @@ def _encrypted_marks(names: Collection[str], records: Records) -> Iterator[Findi
                 f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted mark of external-dns, "
                 "which would undo a failover. If it is one, exclude the name there"
             )
-            yield Finding(sentence, stays=False)
+            yield NameFinding(sentence, stays=False)
 
 
 def _marked(mark: str, held: Collection[str]) -> str:
@@ -193,7 +197,7 @@ def _marked(mark: str, held: Collection[str]) -> str:
     return rest if rest in held and _DOTTED_PREFIX.search(first) else ""
 
 
-def delegation_of(name: str, records: Records, apex: str) -> str:
+def delegation_of(name: str, records: RecordValues, apex: str) -> str:
     """Why nobody asks this zone for a name that lies at or below a delegation; "" for any other."""
     for owner, kind in records:
         if kind == "NS" and owner != apex and (name == owner or name.endswith(f".{owner}")):
@@ -208,15 +212,15 @@ def delegation_of(name: str, records: Records, apex: str) -> str:
 
 
 def _other_families(
-    name: str, managed: Collection[Key], records: Records, around: Around
-) -> Iterator[Finding]:
+    name: str, managed: Collection[RecordKey], records: RecordValues, around: Around
+) -> Iterator[NameFinding]:
     for other in ADDRESSES:
         values = records.get((name, other.value), ())
         if values and (name, other.value) not in managed:
             yield _left_behind(f"{name} {other}", values, around, f"publish {other} records as well")
 
 
-def _bindings(records: Records) -> dict[str, list[tuple[str, str, str]]]:
+def _bindings(records: RecordValues) -> dict[str, list[tuple[str, str, str]]]:
     """HTTPS and SVCB records as (owner, type, text), by the name that they serve.
 
     That is their own, or for a service such as `_8443._https.shop.example.test.` what follows the labels with an underscore.
@@ -231,8 +235,13 @@ def _bindings(records: Records) -> dict[str, list[tuple[str, str, str]]]:
 
 
 def _bound(
-    what: str, binding: Binding, key: Key, managed: Collection[Key], around: Around, follows: bool
-) -> Iterator[Finding]:
+    what: str,
+    binding: ServiceBinding,
+    key: RecordKey,
+    managed: Collection[RecordKey],
+    around: Around,
+    follows: bool,
+) -> Iterator[NameFinding]:
     """What one HTTPS or SVCB record does. `follows`: a change of the addresses changes its hints."""
     name, kind = key
     hints = {family: hinted(binding.parameters, family) for family in ADDRESSES}
@@ -251,16 +260,16 @@ def _bound(
         elif not follows:
             yield _left_behind(what, found, around, f"remove its {HINTS[family]}")
         elif family.value == kind:
-            yield Finding(
+            yield NameFinding(
                 f"{what}: its {HINTS[family]} changes together with the {family} record", stays=False
             )
 
 
-def _left_behind(what: str, values: Sequence[str], around: Around, remedy: str) -> Finding:
+def _left_behind(what: str, values: Sequence[str], around: Around, remedy: str) -> NameFinding:
     where = around.clusters_at(values)
     shown = ", ".join(values[:SHOWN_MAX])
     told = f"{shown} ({where})" if where else shown
-    return Finding(
+    return NameFinding(
         f"{what} sends clients to {told}, and a failover does not change it: {remedy}", stays=bool(where)
     )
 
@@ -268,19 +277,21 @@ def _left_behind(what: str, values: Sequence[str], around: Around, remedy: str) 
 # -- wildcards -----------------------------------------------------------------------------------------------------------
 
 
-def _below(wildcard: str, managed: Collection[Key], records: Records, around: Around) -> Iterator[Finding]:
+def _below(
+    wildcard: str, managed: Collection[RecordKey], records: RecordValues, around: Around
+) -> Iterator[NameFinding]:
     """Names below a managed wildcard with records of their own: the wildcard does not answer for them."""
     parent = wildcard.removeprefix("*")
     others = [key for key in records if key[0] != wildcard and key[1] in MANAGED and key not in managed]
     for name, kind in sorted(key for key in others if key[0].endswith(parent)):
         if where := around.clusters_at(records[name, kind]):
             sentence = f"{name} {kind} leads to {where}, and {wildcard} does not answer for it: publish it as well, or remove it"
-            yield Finding(sentence, stays=True)
+            yield NameFinding(sentence, stays=True)
 
 
 def _hidden_by_fences(
-    managed: Collection[Key], records: Records, around: Around, apex: str
-) -> Iterator[Finding]:
+    managed: Collection[RecordKey], records: RecordValues, around: Around, apex: str
+) -> Iterator[NameFinding]:
     """A fence makes `<application>.<zone>` exist, and a wildcard answers only for names that do not (RFC 4592 section 2.2.2)."""
     wildcard = f"{WILDCARD}{apex}"
     if not any((wildcard, kind.value) in (*records, *managed) for kind in WIRE_TYPES):
@@ -289,7 +300,7 @@ def _hidden_by_fences(
     hidden = [name for one in around.applications if (name := absolute_name(f"{one}.{apex}")) not in taken]
     if hidden:
         listed = ", ".join(hidden[:SHOWN_MAX]) + (" …" if len(hidden) > SHOWN_MAX else "")
-        yield Finding(
+        yield NameFinding(
             f"{wildcard} does not answer for {listed}, because fences of applications stand below; clients that use such a name "
             "need records for it",
             stays=False,

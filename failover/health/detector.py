@@ -16,7 +16,15 @@ from failover.health.intermittent import update_intermittent
 from failover.health.quorum import Tally, tally
 from failover.health.sentences import sentence_for
 from failover.health.series import NEVER
-from failover.health.state import HealthState, History, Judged, Layout, SignalKey, Watched, origin_of
+from failover.health.state import (
+    HealthState,
+    History,
+    Judged,
+    JudgedCluster,
+    SignalKey,
+    SubjectLayout,
+    origin_of,
+)
 from failover.health.table import application_verdict_of, verdict_of
 from failover.health.votes import Seat, seats_for
 from failover.model.endpoints import has_endpoint, no_endpoint
@@ -99,13 +107,13 @@ class _Round(Struct, frozen=True, kw_only=True):
     """
 
     state: HealthState
-    layout: Layout
+    layout: SubjectLayout
     touched: frozenset[SignalKey]
     now: Now
     intermittent: frozenset[ClusterName]
     readings: Mapping[ClusterName, float]
 
-    def control(self, watched: Watched, seats: tuple[Seat, ...], before: Tally | None) -> Tally:
+    def control(self, watched: JudgedCluster, seats: tuple[Seat, ...], before: Tally | None) -> Tally:
         """Counts a control plane. The controller's own reading counts in place of vantages that cannot ask it."""
         key, hidden = watched.control_key, self.state.hidden.get(watched.cluster)
         if not hidden:
@@ -190,7 +198,7 @@ def _judge_all(
 
 def _judge_cluster(
     round_: _Round,
-    watched: Watched,
+    watched: JudgedCluster,
     seats: tuple[Seat, ...],
     judged: dict[Subject, Judged],
     histories: dict[Subject, History],

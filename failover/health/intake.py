@@ -11,7 +11,7 @@ from msgspec import structs
 
 from failover.health import warmup
 from failover.health.series import NEVER, Series, extend, forgive
-from failover.health.state import Boots, HealthState, Layout, SignalKey, Watched, origin_of
+from failover.health.state import Boots, HealthState, JudgedCluster, SignalKey, SubjectLayout, origin_of
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.observation import Observation, Received, Signal, VantageReport
 from failover.model.policy import ClusterEntry, Policy
@@ -102,7 +102,7 @@ def adopt(state: HealthState, inputs: Inputs, now: Now) -> HealthState:
     return state
 
 
-def _still_hidden(state: HealthState, fresh: Layout) -> dict[ClusterName, frozenset[VantageName]]:
+def _still_hidden(state: HealthState, fresh: SubjectLayout) -> dict[ClusterName, frozenset[VantageName]]:
     """By cluster, the vantages that cannot probe its API server. Drops clusters whose control-plane probe has changed."""
     before = fresh.definitions if state.layout is None else state.layout.definitions
     same = {
@@ -177,10 +177,10 @@ def take_in(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, 
     return structs.replace(state, series=series, boots=boots, seen=seen), frozenset(touched)
 
 
-def _layout(inputs: Inputs) -> Layout:
+def _layout(inputs: Inputs) -> SubjectLayout:
     """An application has a verdict of its own at each cluster where it has its own data-plane probe."""
     own = {(key[0], key[1]) for key in inputs.definitions if key[1] and key[2] == Signal.DATA_PLANE.value}
-    return Layout(
+    return SubjectLayout(
         policy=inputs.policy,
         definitions=inputs.definitions,
         vantages=frozenset(vantage.name for vantage in inputs.policy.fleet.vantages),
@@ -188,13 +188,13 @@ def _layout(inputs: Inputs) -> Layout:
     )
 
 
-def _watched(entry: ClusterEntry, policy: Policy, own: set[tuple[str, str]]) -> Watched:
+def _watched(entry: ClusterEntry, policy: Policy, own: set[tuple[str, str]]) -> JudgedCluster:
     applications = [item.name for item in policy.applications if (entry.name, item.name) in own]
     subjects = (
         Subject(cluster=entry.name),
         *(Subject(cluster=entry.name, application=name) for name in applications),
     )
-    return Watched(
+    return JudgedCluster(
         cluster=entry.name,
         region=entry.region,
         subjects=subjects,

@@ -12,7 +12,7 @@ from msgspec import Struct, structs
 
 from failover.health.failing_share import WINDOW_S
 from failover.health.series import Series
-from failover.health.state import HealthState, Watched
+from failover.health.state import HealthState, JudgedCluster
 from failover.health.votes import Seat
 from failover.model.ids import ClusterName, RegionName, VantageName
 from failover.model.observation import Signal
@@ -34,7 +34,7 @@ STAYS = 0.5
 CHECK_EVERY_S = 1.0
 
 
-class _Sight(Struct, frozen=True):
+class _VantageStats(Struct, frozen=True):
     """What one vantage saw of one cluster. `failed_s`: of the last ten minutes. `share`: of its probes that failed, in ten
     minutes or in the last two, whichever is less.
     """
@@ -46,7 +46,7 @@ class _Sight(Struct, frozen=True):
     relapses: int = 0
 
 
-_Sights = Mapping[ClusterName, tuple[_Sight, ...]]
+_Sights = Mapping[ClusterName, tuple[_VantageStats, ...]]
 _Worst = Mapping[VantageName, tuple[tuple[RegionName, float], ...]]
 
 
@@ -71,7 +71,7 @@ def _find(state: HealthState, now: Now) -> Iterator[IntermittentFailure]:
     before = {item.cluster for item in state.intermittent}
     for region in dict.fromkeys(watched.region for watched in failing):
         clusters = [watched.cluster for watched in failing if watched.region == region]
-        court = _Court(region=region, sights=sights, worst=worst, quorum=quorum, ease=1.0)
+        court = _RegionCheck(region=region, sights=sights, worst=worst, quorum=quorum, ease=1.0)
         begins = any(court.convicts(cluster, FAILED) for cluster in clusters)
         if not begins and not before.intersection(clusters):
             continue
@@ -83,19 +83,19 @@ def _find(state: HealthState, now: Now) -> Iterator[IntermittentFailure]:
                 yield _failure(cluster, seen_by, len(layout.policy.fleet.vantages), ending=not begins)
 
 
-def _failing_for(state: HealthState, watched: Watched) -> int:
+def _failing_for(state: HealthState, watched: JudgedCluster) -> int:
     """How many vantages saw any failure lately."""
     by_vantage = state.series.get(watched.data_keys[0])
     return 0 if by_vantage is None else sum([item.failing is not None for item in by_vantage.values()])
 
 
-def _relapsing_for(state: HealthState, watched: Watched) -> int:
+def _relapsing_for(state: HealthState, watched: JudgedCluster) -> int:
     """How many vantages saw it fail anew often enough to convict it."""
     shares = [item.failing for item in state.series[watched.data_keys[0]].values()]
     return sum([share is not None and share.relapses >= RELAPSES_MIN for share in shares])
 
 
-def _sights(state: HealthState, watched: Watched, timing: Timing, now: Now) -> Iterator[_Sight]:
+def _sights(state: HealthState, watched: JudgedCluster, timing: Timing, now: Now) -> Iterator[_VantageStats]:
     """The sights of all vantages outside that may vote and have a recent probe of this warm-up."""
     by_vantage = state.series.get(watched.data_keys[0], {})
     for seat in state.seats[watched.region]:
@@ -103,11 +103,11 @@ def _sights(state: HealthState, watched: Watched, timing: Timing, now: Now) -> I
         if found is None or not _counts(seat, found, state.warm_up_id) or not found.fresh(now.mono, timing):
             continue
         if found.failing is None:
-            yield _Sight(seat.vantage, found)
+            yield _VantageStats(seat.vantage, found)
             continue
         whole, lately = found.failing.over(now.mono), found.failing.over(now.mono, LATELY_S)
         shares = [part.failed / (part.failed + part.answered) for part in (whole, lately) if sum(part[1:3])]
-        yield _Sight(
+        yield _VantageStats(
             seat.vantage,
             found,
             failed_s=min(WINDOW_S, whole.failed * timing.interval_s),
@@ -120,7 +120,7 @@ def _counts(seat: Seat, found: Series, warm_up_id: int) -> bool:
     return seat.outside and not seat.abstains and found.warm_up_id == warm_up_id
 
 
-def _worst_regions(clusters: Collection[Watched], sights: _Sights) -> _Worst:
+def _worst_regions(clusters: Collection[JudgedCluster], sights: _Sights) -> _Worst:
     """For each vantage, how long it saw each region fail, by the region's worst cluster; the two worst regions are enough."""
     by_vantage: dict[VantageName, dict[RegionName, float]] = {}
     for watched in clusters:
@@ -135,7 +135,7 @@ def _worst_regions(clusters: Collection[Watched], sights: _Sights) -> _Worst:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Court:
+class _RegionCheck:
     """Judges the clusters of one region. `ease`: factor of the limits, below 1 to keep what was found before."""
 
     region: RegionName
@@ -144,7 +144,7 @@ class _Court:
     quorum: int
     ease: float
 
-    def convicts(self, cluster: ClusterName, limit: float) -> tuple[_Sight, ...]:
+    def convicts(self, cluster: ClusterName, limit: float) -> tuple[_VantageStats, ...]:
         """The vantages that saw it fail for this part of ten minutes; none if they are no quorum, or if one sees it serve well."""
         sights = self.sights[cluster]
         if any(sight.share < WELL * self.ease for sight in sights):
@@ -166,7 +166,7 @@ class _Court:
 
 
 def _failure(
-    cluster: ClusterName, seen_by: tuple[_Sight, ...], configured: int, *, ending: bool
+    cluster: ClusterName, seen_by: tuple[_VantageStats, ...], configured: int, *, ending: bool
 ) -> IntermittentFailure:
     percent = 100 * sum(sight.failed_s for sight in seen_by) / len(seen_by) / WINDOW_S
     return IntermittentFailure(
@@ -180,7 +180,7 @@ def _failure(
     )
 
 
-def _evidence(sight: _Sight) -> Evidence:
+def _evidence(sight: _VantageStats) -> Evidence:
     failing = sight.series.failing
     assert failing is not None
     return Evidence(

@@ -51,7 +51,7 @@ class History:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Watched:
+class JudgedCluster:
     """One cluster and all subjects judged there, the cluster itself first. `data_keys`: their data-plane signals, in that order."""
 
     cluster: ClusterName
@@ -62,12 +62,12 @@ class Watched:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Layout:
+class SubjectLayout:
     """All subjects to judge, computed once for a policy and its probe definitions."""
 
     policy: Policy
     definitions: Mapping[SignalKey, str]
-    clusters: tuple[Watched, ...]
+    clusters: tuple[JudgedCluster, ...]
     vantages: frozenset[VantageName]
 
 
@@ -99,7 +99,7 @@ class HealthState(Struct, frozen=True):
     warm_since_mono: float
     warm_cause: str | None
     warm_up_id: int = 1
-    layout: Layout | None = None
+    layout: SubjectLayout | None = None
     series: Mapping[SignalKey, Mapping[VantageName, Series]] = {}
     boots: Mapping[VantageName, Boots] = {}
     suspects: Mapping[VantageName, str] = {}

@@ -7,7 +7,7 @@ from failover.kube import spare_roles
 from failover.kube.connection.responses import Forbidden
 from failover.kube.connection.transport import Transport
 from failover.model.errors import NotFound
-from failover.model.rbac import Delegation, Right, Rule, rules_of
+from failover.model.rbac import DelegatedRules, RbacRule, Right, rules_of
 
 REVIEWS = "/apis/authorization.k8s.io/v1"
 NOWHERE = "failover-no-namespace"
@@ -16,12 +16,12 @@ NAMED_MAX = 5
 """Objects that one sentence names."""
 
 
-class Access:
+class GrantedPermissions:
     """Our rights in one cluster, as they are at the first question. Every method raises TargetError."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._rules: dict[str, tuple[Rule, ...]] = {}
+        self._rules: dict[str, tuple[RbacRule, ...]] = {}
         self._complete = True
         self._reviewed: dict[Right, bool] = {}
 
@@ -40,7 +40,7 @@ class Access:
         """The ones that we do not have."""
         return [right for right in rights if not await self.allows(right)]
 
-    async def lacking_for(self, delegation: Delegation) -> list[Right]:
+    async def lacking_for(self, delegation: DelegatedRules) -> list[Right]:
         """The rights that we lack for writing a role or a binding. Only RBAC's own rules count as held."""
         wanted = (right for rule in delegation.rules for right in rule.rights(delegation.source.namespace))
         found = [right for right in wanted if not await self._holds(right)]
@@ -55,7 +55,7 @@ class Access:
                 return True
         return False
 
-    async def _spare_rules(self, namespace: str) -> tuple[Rule, ...]:
+    async def _spare_rules(self, namespace: str) -> tuple[RbacRule, ...]:
         """The rules that the controller will bind when it creates a namespace that does not exist."""
         right = spare_roles.right_to_bind(namespace)
         if any(rule.names and rule.allows(right) for rule in self._rules[""]):
@@ -73,7 +73,7 @@ class Access:
             return False
         return True
 
-    async def _read_rules(self, namespace: str) -> tuple[Rule, ...]:
+    async def _read_rules(self, namespace: str) -> tuple[RbacRule, ...]:
         status = await self._ask("SelfSubjectRulesReview", {"namespace": namespace})
         self._complete &= status.get("incomplete") is False
         return (*rules_of(status.get("resourceRules")), *rules_of(status.get("nonResourceRules")))

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from failover.model.errors import LocalFault
-from failover.model.expiry import Ending
+from failover.model.expiry import ExpiryStage
 from failover.model.ids import ClusterName
 from failover.model.policy import FenceMode, Policy
 from failover.model.ports import Clock
@@ -99,7 +99,7 @@ def _first_to_end(name: ClusterName, cluster: "KubeCluster", at: datetime) -> It
     for one in filter(None, (*lifetimes(config), authority_lifetime(config.ca_pem))):
         level = one.ending_at(at.timestamp())
         # The kubelet replaces a token file when a fifth of its life is left, so only a later age shows a fault.
-        if level is Ending.PAGES or (level and not (config.token_file and one.what == "token")):
+        if level is ExpiryStage.PAGES or (level and not (config.token_file and one.what == "token")):
             found.append((level, one))
     for level, one in sorted(found, key=lambda pair: (-pair[0], pair[1].ends))[:1]:
         ends = datetime.fromtimestamp(one.ends, UTC)
@@ -108,5 +108,5 @@ def _first_to_end(name: ClusterName, cluster: "KubeCluster", at: datetime) -> It
             cluster=name,
             sentence=f"the {one.what} in the kubeconfig of {name} ends on {ends:%Y-%m-%d at %H:%M} UTC",
             remedy="Renew it and write it into the kubeconfig, which is read again by itself.",
-            page=level is Ending.PAGES,
+            page=level is ExpiryStage.PAGES,
         )

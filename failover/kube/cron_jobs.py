@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from failover.kube import scaled_objects as keda
-from failover.kube.apply.discovery import Requests
+from failover.kube.apply.discovery import ObjectGetter
 from failover.kube.apply.field_owners import entries_of, has, is_own
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.model.changes import CronJobChange
@@ -17,7 +17,7 @@ from failover.model.objects import ObjectRef
 from failover.model.permit import Permit
 
 MERGE = "application/merge-patch+json"
-Item = dict[str, Any]
+RawObject = dict[str, Any]
 _UNREADABLE = (KeyError, TypeError, ValueError, AttributeError)
 
 
@@ -26,9 +26,9 @@ class CronJobs:
 
     def __init__(
         self,
-        requests: Requests,
-        read_metadata: Callable[[str], Awaitable[list[Item]]],
-        send: Callable[..., Awaitable[Item]],
+        requests: ObjectGetter,
+        read_metadata: Callable[[str], Awaitable[list[RawObject]]],
+        send: Callable[..., Awaitable[RawObject]],
     ) -> None:
         self._requests, self._read_metadata, self._send = requests, read_metadata, send
 
@@ -66,7 +66,7 @@ class CronJobs:
         """A CronJob that is resumed runs its latest missed time at once, so it gets the last time first."""
         path, version = _path(change.object), change.resource_version
 
-        async def patch(path: str, metadata: Item | None = None, **part: Item) -> Item:
+        async def patch(path: str, metadata: RawObject | None = None, **part: RawObject) -> RawObject:
             body = {"metadata": {"resourceVersion": version, **(metadata or {})}, **part}
             return await self._send(
                 permit, "PATCH", f"{path}?fieldManager={permit.field_manager}", body, content_type=MERGE
@@ -87,7 +87,7 @@ class CronJobs:
             raise OutcomeUnknown(sentence, target=change.cluster) from None
 
 
-def with_live_suspension(sent: Item, live: Mapping[str, Any]) -> Item:
+def with_live_suspension(sent: RawObject, live: Mapping[str, Any]) -> RawObject:
     """The body of a CronJob. One that is due once begins suspended and keeps its state; one that no longer is runs again."""
     if _is_marked(sent):
         suspend = bool((live.get("spec") or {}).get("suspend")) if live else True
@@ -108,7 +108,7 @@ def _path(ref: ObjectRef) -> str:
     return f"/apis/batch/v1/namespaces/{ref.namespace}/cronjobs/{ref.name}"
 
 
-def _state(ref: ObjectRef, item: Item) -> CronJobState:
+def _state(ref: ObjectRef, item: RawObject) -> CronJobState:
     if ref.is_of_keda:
         return CronJobState(
             ref=ref,
@@ -134,6 +134,6 @@ def _state(ref: ObjectRef, item: Item) -> CronJobState:
     )
 
 
-def _has_ended(job: Item) -> bool:
+def _has_ended(job: RawObject) -> bool:
     conditions = (job.get("status") or {}).get("conditions") or ()
     return any(one["type"] in ("Complete", "Failed") and one["status"] == "True" for one in conditions)

@@ -4,9 +4,9 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from failover.model.delivery import REPLICAS_IGNORED, Delivery, Evidence, Tool
+from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
 
-Entry = Mapping[str, Any]
+ManagedFields = Mapping[str, Any]
 """One of `metadata.managedFields`."""
 
 OURS = "failover-e"
@@ -45,11 +45,11 @@ def _marks(metadata: Mapping[str, Any]) -> dict[str, str]:
     return {**(metadata.get("labels") or {}), **(metadata.get("annotations") or {})}
 
 
-def _entries(metadata: Mapping[str, Any]) -> list[Entry]:
+def _entries(metadata: Mapping[str, Any]) -> list[ManagedFields]:
     return [one for one in metadata.get("managedFields") or () if one.get("subresource") != "status"]
 
 
-def _latest_tool(metadata: Mapping[str, Any]) -> tuple[Entry, Tool] | None:
+def _latest_tool(metadata: Mapping[str, Any]) -> tuple[ManagedFields, Tool] | None:
     tools = [(entry, tool) for entry in _entries(metadata) if (tool := _tool(entry)) is not None]
     # Operators copy the marks of their own objects to those that they make.
     if not tools or any(one.get("controller") for one in metadata.get("ownerReferences") or ()):
@@ -73,18 +73,18 @@ def delivery_of(item: Mapping[str, Any], field: str) -> Delivery | None:
     by_client = tool is Tool.ARGO_CD and latest.get("operation") != "Apply"
     applied = _last_applied(marks) if by_client else None
     if applied is not None:
-        evidence = Evidence.NAMED if applied.get(field) is not None else None
+        evidence = Certainty.NAMED if applied.get(field) is not None else None
     elif owned:
         # Without server-side apply, the creator of an object also owns its defaults.
         sure = item["spec"].get(field) != 1 or any(entry.get("operation") == "Apply" for entry in owned)
-        evidence = Evidence.NAMED if sure else Evidence.DEFAULT
+        evidence = Certainty.NAMED if sure else Certainty.DEFAULT
     else:
         ours = any(str(one.get("manager")).startswith(OURS) and _owns(one, field) for one in entries)
-        evidence = Evidence.HIDDEN if ours else None
+        evidence = Certainty.HIDDEN if ours else None
     return None if evidence is None else Delivery(tool=tool, source=_source(tool, marks), evidence=evidence)
 
 
-def _tool(entry: Entry) -> Tool | None:
+def _tool(entry: ManagedFields) -> Tool | None:
     """The tool behind a field manager. One that wrote only metadata, as `kubectl annotate` does, is none."""
     fields = entry.get("fieldsV1") or {}
     if (named := MANAGERS.get(entry.get("manager", ""))) is not None or "f:spec" not in fields:
@@ -94,7 +94,7 @@ def _tool(entry: Entry) -> Tool | None:
     return next((tool for tool, mark in MARKS.items() if f"f:{mark}" in written), None)
 
 
-def _owns(entry: Entry, field: str) -> bool:
+def _owns(entry: ManagedFields, field: str) -> bool:
     return f"f:{field}" in ((entry.get("fieldsV1") or {}).get("f:spec") or {})
 
 

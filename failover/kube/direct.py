@@ -6,9 +6,9 @@ from typing import Any
 
 import aiohttp
 
-from failover.kube.access import Access
+from failover.kube.access import GrantedPermissions
 from failover.kube.connection.responses import error_of_exception, error_of_response
-from failover.kube.connection.transport import READ_TIMEOUT_S, Answer, Transport
+from failover.kube.connection.transport import READ_TIMEOUT_S, ApiResponse, Transport
 from failover.kube.rights import MERGE, missing_rights
 from failover.model.errors import Conflict
 from failover.model.ids import ClusterName
@@ -58,19 +58,21 @@ class DirectRequests:
             method, path, body, content_type=content_type, before_send=lambda: self._check(permit)
         )
 
-    async def ask_pod(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> Answer:
+    async def ask_pod(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> ApiResponse:
         """GET of a `proxy_path`: the pod's answer, or the API server's in its place, whatever the status.
 
         Raises LocalFault for 401 and 403, and another TargetError if no answer comes.
         """
         return await self._to_pod("GET", path, None, timeout_s, None)
 
-    async def tell_pod(self, permit: Permit, cluster_uid: str, method: str, path: str, body: Any) -> Answer:
+    async def tell_pod(
+        self, permit: Permit, cluster_uid: str, method: str, path: str, body: Any
+    ) -> ApiResponse:
         """A write to a `proxy_path`, with a JSON body. Also raises OutcomeUnknown. No admission policy sees it."""
         await self._identify(permit, cluster_uid)
         return await self._to_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, permit)
 
-    async def try_pod(self, method: str, path: str, body: Any) -> Answer:
+    async def try_pod(self, method: str, path: str, body: Any) -> ApiResponse:
         """A request that the pod is known to refuse after it has checked the caller. Raises as `ask_pod`."""
         return await self._to_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, None)
 
@@ -78,11 +80,11 @@ class DirectRequests:
         """Those of these rights that we lack, with the remedy. Raises TargetError."""
         name = ClusterName(self._transport.target)
         remedy = f"join it again, or apply `failover rbac --cluster {name}` there"
-        return missing_rights(name, await Access(self._transport).lacking(rights), remedy)
+        return missing_rights(name, await GrantedPermissions(self._transport).lacking(rights), remedy)
 
     async def _to_pod(
         self, method: str, path: str, body: bytes | None, timeout_s: float, permit: Permit | None
-    ) -> Answer:
+    ) -> ApiResponse:
         name, connection = self._transport.target, self._transport.connection
         try:
             answer = await connection.request(

@@ -17,7 +17,7 @@ from failover.model.errors import Conflict, LocalFault, NotFound
 from failover.model.objects import CREATED_FOR, Manifest, Manifests, ObjectRef
 from failover.model.rbac import GROUP, ROLES, Right, is_role_or_binding, rules_of
 
-Document = dict[str, Any]
+RbacObject = dict[str, Any]
 RBAC = f"/apis/{GROUP}/v1"
 GONE_WITHIN_S = 60.0
 """How long a namespace that is being deleted may take to go."""
@@ -32,7 +32,7 @@ class Granted:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Addition:
+class MissingGrant:
     """Rights that a cluster does not grant yet, and the `documents` that add them.
 
     `namespaces`: have to be created first. `missing`: do not exist, and no manifest creates them.
@@ -40,8 +40,8 @@ class Addition:
     """
 
     rights: tuple[Right, ...]
-    documents: tuple[Document, ...]
-    namespaces: tuple[Document, ...]
+    documents: tuple[RbacObject, ...]
+    namespaces: tuple[RbacObject, ...]
     missing: tuple[str, ...]
     unrestorable: tuple[str, ...]
 
@@ -56,7 +56,7 @@ def creators_of(applications: Iterable[Manifests]) -> dict[str, str]:
     return found
 
 
-async def grant(cluster: OwnedCluster, documents: Sequence[Document]) -> Granted:
+async def grant(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> Granted:
     """Make failover's rights exactly these. It adds before it takes away. Raises MissingRight, TargetError."""
     before = await _changing_roles(cluster)
     missing: dict[str, None] = {}
@@ -79,7 +79,7 @@ async def grant(cluster: OwnedCluster, documents: Sequence[Document]) -> Granted
     )
 
 
-async def _changing_roles(cluster: OwnedCluster) -> list[Document]:
+async def _changing_roles(cluster: OwnedCluster) -> list[RbacObject]:
     """Our roles that come and go with applications, as far as the owner may read them."""
     selector = ",".join([*(f"{key}%3D{value}" for key, value in LABELS.items()), f"!{APPLICATION_LABEL}"])
     found = []
@@ -93,7 +93,9 @@ async def _changing_roles(cluster: OwnedCluster) -> list[Document]:
     return found
 
 
-async def without_future_namespaces(cluster: OwnedCluster, documents: Sequence[Document]) -> list[Document]:
+async def without_future_namespaces(
+    cluster: OwnedCluster, documents: Sequence[RbacObject]
+) -> list[RbacObject]:
     """Leaves out the Roles in absent namespaces that have a spare role. The controller creates these, with their manifests' labels."""
     future = {name for item in documents if (name := _spare_for(item)) and await _is_absent(cluster, name)}
     return [item for item in documents if item["metadata"].get("namespace") not in future - {FENCE_NAMESPACE}]
@@ -106,8 +108,8 @@ async def _is_absent(cluster: OwnedCluster, namespace: str) -> bool:
 
 
 async def _absent_namespaces(
-    cluster: OwnedCluster, documents: Iterable[Document], creators: Mapping[str, str]
-) -> tuple[tuple[Document, ...], tuple[str, ...]]:
+    cluster: OwnedCluster, documents: Iterable[RbacObject], creators: Mapping[str, str]
+) -> tuple[tuple[RbacObject, ...], tuple[str, ...]]:
     """Of the namespaces in which these roles lie and which do not exist: the ones to create, and the names of the others."""
     create, missing = [], []
     for name in dict.fromkeys(item["metadata"]["namespace"] for item in documents if item["kind"] == "Role"):
@@ -121,7 +123,7 @@ async def _absent_namespaces(
     return tuple(create), tuple(missing)
 
 
-async def _create_namespace(cluster: OwnedCluster, item: Document) -> None:
+async def _create_namespace(cluster: OwnedCluster, item: RbacObject) -> None:
     """Create it, once an earlier one of its name is gone. One that somebody else has just created stays theirs."""
     name = item["metadata"]["name"]
     for _ in range(int(GONE_WITHIN_S / 0.5)):
@@ -141,7 +143,7 @@ async def _create_namespace(cluster: OwnedCluster, item: Document) -> None:
 # -- adding only ---------------------------------------------------------------------------------------------------------
 
 
-async def controller_subject(cluster: OwnedCluster) -> Document:
+async def controller_subject(cluster: OwnedCluster) -> RbacObject:
     """The user or account that holds failover's rights there."""
     found = await cluster.read(f"{RBAC}/clusterrolebindings/failover") or {}
     account = {"kind": "ServiceAccount", "name": ACCOUNT, "namespace": FENCE_NAMESPACE}
@@ -157,7 +159,7 @@ async def restorable_namespaces(
     return {name for name in used if name in shipped or await cluster.read(spare_roles.role_path(name))}
 
 
-async def with_present_rules(cluster: OwnedCluster, documents: Sequence[Document]) -> list[Document]:
+async def with_present_rules(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> list[RbacObject]:
     """The documents, extended so that `grant` takes no permission of an application away."""
     present = {_path(item): item for item in await _changing_roles(cluster)}
     found = []
@@ -174,13 +176,13 @@ async def with_present_rules(cluster: OwnedCluster, documents: Sequence[Document
     return found
 
 
-def _new_rules(role: Document, beyond: Document) -> list[Document]:
+def _new_rules(role: RbacObject, beyond: RbacObject) -> list[RbacObject]:
     return [rule for rule in role.get("rules") or () if _not_covered([{**role, "rules": [rule]}], [beyond])]
 
 
 async def plan_addition(
-    cluster: OwnedCluster, documents: Sequence[Document], creators: Mapping[str, str]
-) -> Addition:
+    cluster: OwnedCluster, documents: Sequence[RbacObject], creators: Mapping[str, str]
+) -> MissingGrant:
     """The addition after which the cluster grants these roles, and all that it grants now. Changes nothing.
 
     `documents`: roles and their bindings. A spare role has no binding.
@@ -188,7 +190,7 @@ async def plan_addition(
     namespaces, missing = await _absent_namespaces(cluster, documents, creators)
     anew = {item["metadata"]["name"] for item in namespaces}
     rights: list[Right] = []
-    changed: list[Document] = []
+    changed: list[RbacObject] = []
     by_path = {_path(item): item for item in documents}
     for role in (item for item in documents if item["kind"] in ROLES):
         gone = role["metadata"].get("namespace") in anew
@@ -206,7 +208,7 @@ async def plan_addition(
         rights += _not_covered([merged], [] if unbound else held)
         changed += [{**binding, "subjects": [*bound, *binding["subjects"]]}] if unbound else []
     unrestorable = (creators.keys() & map(_scope, documents)) - set(map(_spare_for, documents))
-    return Addition(
+    return MissingGrant(
         rights=tuple(rights),
         documents=tuple(changed),
         namespaces=namespaces,
@@ -215,14 +217,14 @@ async def plan_addition(
     )
 
 
-async def lacking_to_add(cluster: OwnedCluster, addition: Addition) -> list[Right]:
+async def lacking_to_add(cluster: OwnedCluster, addition: MissingGrant) -> list[Right]:
     """The rights that the owner lacks for making an addition."""
     objects = [_as_manifest(item) for item in addition.documents]
     found = await lacking_to_apply(cluster.transport, [*map(_as_manifest, addition.namespaces), *objects])
     return [right for right in found if right[2] != "namespaces" or right[0] != "patch"]
 
 
-async def add(cluster: OwnedCluster, addition: Addition) -> None:
+async def add(cluster: OwnedCluster, addition: MissingGrant) -> None:
     """Carry an addition out. Raises TargetError."""
     for item in addition.namespaces:
         await _create_namespace(cluster, item)
@@ -247,7 +249,7 @@ async def with_live_bodies(cluster: OwnedCluster, manifests: Manifests) -> Manif
     return replace(manifests, objects=tuple(found))
 
 
-def _not_covered(documents: Iterable[Document], by: Iterable[Document]) -> tuple[Right, ...]:
+def _not_covered(documents: Iterable[RbacObject], by: Iterable[RbacObject]) -> tuple[Right, ...]:
     """The rights of some roles that other roles do not give."""
     rules: dict[str, list[Any]] = {}
     for item in by:
@@ -265,17 +267,17 @@ def _not_covered(documents: Iterable[Document], by: Iterable[Document]) -> tuple
     )
 
 
-def _spare_for(role: Document) -> str:
+def _spare_for(role: RbacObject) -> str:
     """The namespace of a spare role; "" for any other role."""
     return spare_roles.namespace_of(role["metadata"]["name"]) if role["kind"] == "ClusterRole" else ""
 
 
-def _scope(role: Document) -> str:
+def _scope(role: RbacObject) -> str:
     """The namespace in which a role's rules hold; "" for the whole cluster."""
     return _spare_for(role) or str(role["metadata"].get("namespace", ""))
 
 
-def _binding_path(role: Document) -> str:
+def _binding_path(role: RbacObject) -> str:
     if namespace := _spare_for(role):
         return spare_roles.binding_path(namespace)
     return _path({**role, "kind": f"{role['kind']}Binding"})
@@ -288,7 +290,7 @@ def _path(item: Mapping[str, Any]) -> str:
     return f"{RBAC}{inside}/{item['kind'].lower()}s/{quote(metadata['name'], safe='')}"
 
 
-def _as_manifest(item: Document) -> Manifest:
+def _as_manifest(item: RbacObject) -> Manifest:
     version, metadata = item["apiVersion"], item["metadata"]
     group, namespace = version.rpartition("/")[0], metadata.get("namespace", "")
     ref = ObjectRef(group=group, kind=item["kind"], namespace=namespace, name=metadata["name"])

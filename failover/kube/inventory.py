@@ -5,13 +5,13 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from failover.kube.connection.responses import Forbidden, NoAnswer
-from failover.kube.new_replicas import Surroundings
+from failover.kube.new_replicas import PodEnvironment
 from failover.kube.nodes import free_nodes
 from failover.kube.objects import workload_state
 from failover.kube.pods import PodsSeen
 from failover.kube.quotas import QUOTAS_PATH, Quotas
 from failover.kube.scheduling import NodePools
-from failover.kube.services import Service
+from failover.kube.services import ServiceObject
 from failover.kube.tables import NodeTable, PodTable
 from failover.model.errors import TargetError, Unavailable
 from failover.model.ids import ClusterName
@@ -21,16 +21,16 @@ from failover.model.policy import WorkloadRef
 from failover.model.resources import total
 from failover.model.time import Now
 
-Item = dict[str, Any]
+RawObject = dict[str, Any]
 
 
 @dataclass(slots=True)
-class Group:
+class WorkloadGroup:
     """The wanted workloads of one kind in one namespace. `items`: the object or its own error; nothing for an absent one."""
 
     refs: list[WorkloadRef] = field(default_factory=list)
-    items: dict[WorkloadRef, Item | TargetError] = field(default_factory=dict)
-    autoscalers: list[Item] = field(default_factory=list)
+    items: dict[WorkloadRef, RawObject | TargetError] = field(default_factory=dict)
+    autoscalers: list[RawObject] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -38,7 +38,7 @@ class Extras:
     """Answers without which an inventory is still complete. `cpu_m`: in use, by node."""
 
     quotas: Quotas = field(default_factory=Quotas)
-    services: dict[str, list[Service]] = field(default_factory=dict)
+    services: dict[str, list[ServiceObject]] = field(default_factory=dict)
     cpu_m: Mapping[str, int] | None = None
 
 
@@ -53,23 +53,23 @@ class Tables:
 
 
 @dataclass(frozen=True, slots=True)
-class Answers:
+class Fetched:
     """`groups` and `errors`: by the path that was asked."""
 
-    groups: Mapping[str, Group]
+    groups: Mapping[str, WorkloadGroup]
     extras: Extras
     errors: Mapping[str, TargetError]
     fence_epoch: int | None
 
 
 def assemble(
-    name: ClusterName, uid: str, workloads: Sequence[WorkloadRef], tables: Tables, answers: Answers, now: Now
+    name: ClusterName, uid: str, workloads: Sequence[WorkloadRef], tables: Tables, answers: Fetched, now: Now
 ) -> tuple[ClusterInventory, NodePools]:
     """`now`: when the reading began. The inventory is as old as its oldest part."""
     ready, used, extras = tables.nodes.ready(), tables.pods.used(), answers.extras
     free = free_nodes(ready, used)
     pools = NodePools(ready, free)
-    around = Surroundings(PodsSeen(tables.pods.replicas(), now), pools, extras.quotas, extras.services)
+    around = PodEnvironment(PodsSeen(tables.pods.replicas(), now), pools, extras.quotas, extras.services)
     found = {
         ref: answers.errors.get(key) or state_of(name, ref, group, around)
         for key, group in answers.groups.items()
@@ -100,7 +100,7 @@ def assemble(
 
 
 def state_of(
-    cluster: str, ref: WorkloadRef, group: Group, around: Surroundings | None
+    cluster: str, ref: WorkloadRef, group: WorkloadGroup, around: PodEnvironment | None
 ) -> WorkloadState | TargetError:
     """`exists` is False for a missing object. One that cannot be read is unknown, not missing: it gives an error."""
     item = group.items.get(ref)

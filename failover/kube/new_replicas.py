@@ -12,7 +12,7 @@ from failover.kube.pod_requests import replica_requests
 from failover.kube.pods import PodsSeen, Template
 from failover.kube.quotas import Quotas
 from failover.kube.scheduling import NodePools, uncounted_rule
-from failover.kube.services import Service, outside_addresses, selecting
+from failover.kube.services import ServiceObject, outside_addresses, selecting
 from failover.kube.template_shapes import Affinity, PodTemplate, TemplateMetadata, TemplateSpec, Toleration
 from failover.model.inventory import WorkloadState
 
@@ -25,13 +25,13 @@ _TOLERATIONS = json.Decoder(list[Toleration] | None)
 
 
 @dataclass(frozen=True, slots=True)
-class Surroundings:
+class PodEnvironment:
     """What was read of a cluster beside its workloads. `services`: by namespace, where they could be read."""
 
     pods: PodsSeen
     pools: NodePools
     quotas: Quotas
-    services: Mapping[str, Sequence[Service]] = field(default_factory=dict)
+    services: Mapping[str, Sequence[ServiceObject]] = field(default_factory=dict)
 
     def complete(self, state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
         """The state of a workload with everything that its surroundings say. `item`: the object. Raises ValueError."""
@@ -61,7 +61,7 @@ class Surroundings:
             addresses=outside_addresses(services or ()),
         )
 
-    def _selecting(self, state: WorkloadState, template: PodTemplate) -> list[Service] | None:
+    def _selecting(self, state: WorkloadState, template: PodTemplate) -> list[ServiceObject] | None:
         """The Services that select the workload's pods; None if those of its namespace are unknown."""
         services = self.services.get(state.ref.namespace)
         if services is None:

@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 from msgspec import json
 
-from failover.kube.apply.discovery import Discovery
+from failover.kube.apply.discovery import KindDiscovery
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.files import load
 from failover.kube.connection.kubeconfig import read_config
@@ -58,7 +58,7 @@ EXTENSIONS = "extensions"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class NodeLocation:
     """Where a cluster is, as its nodes say; "" where they do not.
 
     `nodes`: None where its owner may not read them. `fleet`: the one that it belongs to already, None if the owner may not read that.
@@ -147,21 +147,21 @@ class OwnedCluster:
         self.config, self.clock = config, clock
         self.transport = Transport(config, clock)
         self.reader = Reader(self.transport)
-        self.discovery = Discovery(self.transport)
+        self.discovery = KindDiscovery(self.transport)
         self._nodes: list[dict[str, Any]] | None = None
 
     async def uid(self) -> str:
         """The cluster's identity."""
         return await self.reader.uid()
 
-    async def look(self) -> Place:
+    async def look(self) -> NodeLocation:
         """Where the cluster is, and whose."""
         uid = await self.uid()
         account = await self.read(ACCOUNT_PATH)
         marks = ((account or {}).get("metadata") or {}).get("annotations") or {}
         nodes = await self.nodes()
         zone = _only(_label(node, ZONE) for node in nodes or ())
-        return Place(
+        return NodeLocation(
             uid=uid,
             provider=_most(_provider(node) for node in nodes or ()),
             region=_most(_label(node, REGION) for node in nodes or ()),

@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 from msgspec import Raw, Struct, json
 
-from failover.kube.shapes import Shape
+from failover.kube.shapes import ApiShape
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -23,7 +23,7 @@ class _ListMetadata(Struct, gc=False, rename={"more": "continue", "version": "re
     version: str | None = None
 
 
-class _ListOf(Shape, Generic[T]):
+class _ListOf(ApiShape, Generic[T]):
     items: list[T] | None
     kind: str | None = None
     metadata: _ListMetadata | None = None
@@ -44,7 +44,7 @@ class Odd:
 
 
 @dataclass(frozen=True, slots=True)
-class Page(Generic[T]):
+class ListPage(Generic[T]):
     """`more`: the token of the next page; "" after the last one. `version`: of the list; 0 if it is no number."""
 
     items: list[T]
@@ -60,13 +60,13 @@ class PageDecoder(Generic[T]):
         self._page = json.Decoder(_ListOf[kind])  # type: ignore[valid-type]
         self._one = json.Decoder(kind)
 
-    def decode(self, text: bytes) -> Page[T]:
+    def decode(self, text: bytes) -> ListPage[T]:
         """Raises ValueError for text that is no list of objects."""
         try:
             found = self._page.decode(text)
         except (ValueError, RecursionError):
             return self._each(text)
-        return Page(found.found(), (), _more(found), _version(found))
+        return ListPage(found.found(), (), _more(found), _version(found))
 
     def decode_one(self, text: Raw) -> T | Odd:
         try:
@@ -74,7 +74,7 @@ class PageDecoder(Generic[T]):
         except (ValueError, RecursionError) as error:
             return Odd(bytes(text), str(error))
 
-    def _each(self, text: bytes) -> Page[T]:
+    def _each(self, text: bytes) -> ListPage[T]:
         """Object by object, because at least one has another shape."""
         try:
             page = _RAW.decode(text)
@@ -88,7 +88,7 @@ class PageDecoder(Generic[T]):
                 items.append(self._one.decode(one))
             except (ValueError, RecursionError) as error:
                 odd.append(Odd(bytes(one), str(error)))
-        return Page(items, tuple(odd), _more(page), _version(page))
+        return ListPage(items, tuple(odd), _more(page), _version(page))
 
 
 _RAW: json.Decoder[_ListOf[Raw]] = json.Decoder(_ListOf[Raw])

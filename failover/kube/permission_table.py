@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from failover.kube import scaled_objects
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.model.policy import WorkloadRef
-from failover.model.rbac import Right, Rule
+from failover.model.rbac import RbacRule, Right
 
 STATUS_MAP = "cluster-autoscaler-status"
 
@@ -27,10 +27,10 @@ class PermissionRow:
     """The warning for a missing optional verb. Without one the verb is not checked, because few clusters need it."""
     names: tuple[str, ...] = ()
 
-    def rule(self, verbs: str | None = None) -> Rule:
+    def rule(self, verbs: str | None = None) -> RbacRule:
         """By default with all verbs."""
         chosen = f"{self.required} {self.optional}" if verbs is None else verbs
-        return Rule(
+        return RbacRule(
             groups=(self.group,),
             resources=tuple(self.resources.split()),
             verbs=tuple(chosen.split()),

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from failover.kube.quantities import amounts
-from failover.kube.shapes import Needs, PodSpec
+from failover.kube.shapes import PodSpec, ResourceNeeds
 from failover.model.resources import CPU, MEMORY, PODS, Resources
 
 SIDECAR = "Always"
@@ -47,7 +47,7 @@ def template_requests(template: Any) -> Resources:
     return replica_requests(msgspec.convert(template, PodSpec))
 
 
-def _most(spec: PodSpec, part: Callable[[Needs | None], dict[str, int]]) -> dict[str, int]:
+def _most(spec: PodSpec, part: Callable[[ResourceNeeds | None], dict[str, int]]) -> dict[str, int]:
     """The most that the containers need at any time. An init container runs beside the sidecars before it."""
     running: dict[str, int] = {}
     for container in spec.containers or ():
@@ -69,7 +69,7 @@ def _most(spec: PodSpec, part: Callable[[Needs | None], dict[str, int]]) -> dict
     return running
 
 
-def _requests(needs: Needs | None) -> dict[str, int]:
+def _requests(needs: ResourceNeeds | None) -> dict[str, int]:
     """A container's requests. A resource with a limit alone requests its limit."""
     if needs is None:
         return {}
@@ -78,7 +78,7 @@ def _requests(needs: Needs | None) -> dict[str, int]:
     return amounts({**needs.limits, **(needs.requests or {})})
 
 
-def _limits(needs: Needs | None) -> dict[str, int]:
+def _limits(needs: ResourceNeeds | None) -> dict[str, int]:
     return amounts(needs.limits) if needs is not None and needs.limits else {}
 
 
@@ -87,7 +87,7 @@ def _for_whole_pod(resource: str) -> bool:
     return resource in (CPU, MEMORY) or resource.startswith("hugepages-")
 
 
-def _of_whole_pod(needs: Needs, containers: dict[str, int]) -> dict[str, int]:
+def _of_whole_pod(needs: ResourceNeeds, containers: dict[str, int]) -> dict[str, int]:
     """Requests of the pod as a whole: they replace those of its containers.
 
     A resource with a limit alone requests as much as its containers do, or its limit if they request none of it.

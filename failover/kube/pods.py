@@ -11,7 +11,15 @@ from msgspec import Struct, json
 from msgspec.structs import replace
 
 from failover.kube.argo_rollouts import POD_HASH
-from failover.kube.shapes import AdmittedSpec, Condition, ContainerStatus, Owner, Pod, PodMetadata, PodStatus
+from failover.kube.shapes import (
+    AdmittedSpec,
+    ContainerStatus,
+    OwnerReference,
+    Pod,
+    PodMetadata,
+    PodStatus,
+    StatusCondition,
+)
 from failover.model.inventory import WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
 from failover.model.text import one_line
@@ -26,7 +34,7 @@ QUOTA = "exceeded quota"
 
 WORDS_MAX = 200
 
-Group = tuple[WaitCause, str, float]
+WaitGroup = tuple[WaitCause, str, float]
 
 _CONTAINERS = json.Decoder(list[ContainerStatus] | None)
 
@@ -55,7 +63,7 @@ class Replica(Struct, frozen=True, gc=False):
     scheduled: float | None = None
 
 
-class Replicas:
+class ReplicaReader:
     """Makes a Replica of each pod of some workloads. Equal templates are kept once."""
 
     def __init__(self, refs: Iterable[WorkloadRef]) -> None:
@@ -95,7 +103,7 @@ class Replicas:
         except (ValueError, RecursionError):
             return known
 
-    def _owner(self, metadata: PodMetadata, owners: list[Owner]) -> WorkloadRef | None:
+    def _owner(self, metadata: PodMetadata, owners: list[OwnerReference]) -> WorkloadRef | None:
         labels = metadata.labels or {}
         template = labels.get(POD_HASH) or labels.get("pod-template-hash", "")
         key = (metadata.namespace, owners[0].kind, owners[0].name, template)
@@ -121,7 +129,7 @@ class PodsOfWorkload:
     that terminate.
     """
 
-    waiting: dict[Group, tuple[int, str]] = field(default_factory=dict)
+    waiting: dict[WaitGroup, tuple[int, str]] = field(default_factory=dict)
     starts_s: list[float] = field(default_factory=list)
     newest: Replica | None = None
     nodes: Counter[str] = field(default_factory=Counter)
@@ -210,7 +218,7 @@ class PodsSeen:
 
 
 def _why(
-    pod: Pod, status: PodStatus, conditions: Mapping[str, Condition]
+    pod: Pod, status: PodStatus, conditions: Mapping[str, StatusCondition]
 ) -> tuple[WaitCause, str, str, float | None]:
     """(cause, reason, message, since when) of a pod that is not ready."""
     scheduled = conditions.get("PodScheduled")
@@ -227,7 +235,7 @@ def _why(
     return WaitCause.STARTING, "", "", since
 
 
-def _changed(condition: Condition | None) -> float | None:
+def _changed(condition: StatusCondition | None) -> float | None:
     return _moment(condition.last_transition_time if condition is not None else None)
 
 
@@ -246,7 +254,9 @@ def _apart_from_page(spec: AdmittedSpec) -> AdmittedSpec:
     )
 
 
-def _owners(namespace: str, owners: list[Owner], template: str, *, of_rollout: bool) -> Iterator[WorkloadRef]:
+def _owners(
+    namespace: str, owners: list[OwnerReference], template: str, *, of_rollout: bool
+) -> Iterator[WorkloadRef]:
     """The object that made the pod, and the Deployment or Rollout behind it if that is a ReplicaSet."""
     for owner in owners:
         if not owner.controller:

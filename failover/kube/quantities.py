@@ -4,7 +4,7 @@ from decimal import ROUND_CEILING, Decimal, InvalidOperation
 from functools import lru_cache
 from typing import Any
 
-from failover.kube.shapes import Amounts
+from failover.kube.shapes import Quantities
 from failover.model.resources import CPU, PODS
 
 LARGEST = Decimal(1 << 80)
@@ -61,7 +61,7 @@ def whole(text: str | int | float) -> int:
     return int(quantity(text).to_integral_value(ROUND_CEILING))
 
 
-def amounts(found: Amounts) -> dict[str, int]:
+def amounts(found: Quantities) -> dict[str, int]:
     """All resources except pods, in our units. Raises ValueError for an invalid quantity."""
     return {
         name: millicores(value) if name == CPU else whole(value)

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from failover.kube.connection.responses import Forbidden, NoAnswer
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
 
-Ask = Callable[[], Awaitable[None]]
+ClusterQuery = Callable[[], Awaitable[None]]
 """One question. It keeps its own answer, and may be asked twice."""
 
 WORKERS_MAX = 6
@@ -32,7 +32,7 @@ class Questions:
         self._silent: dict[str, int] = {}
         """By question: the last round in which it got no answer."""
 
-    async def ask(self, questions: Mapping[str, Ask]) -> dict[str, TargetError]:
+    async def ask(self, questions: Mapping[str, ClusterQuery]) -> dict[str, TargetError]:
         """Ask all of them, and return the errors by question."""
         self._rounds += 1
         waiting = deque(sorted(questions, key=lambda key: self._silent.get(key, 0)))
@@ -59,7 +59,7 @@ class Questions:
         return errors | dict.fromkeys(waiting, NoAnswer(sentence, target=self._target))
 
 
-async def _with_workers(work: Ask, waiting: deque[str]) -> None:
+async def _with_workers(work: ClusterQuery, waiting: deque[str]) -> None:
     """Run `work` once, and more often beside it while the queue moves slowly."""
     loop = asyncio.get_running_loop()
     workers, began = [asyncio.ensure_future(work())], loop.time()
@@ -76,7 +76,7 @@ async def _with_workers(work: Ask, waiting: deque[str]) -> None:
             worker.cancel()
 
 
-async def _error_of(ask: Ask) -> TargetError | None:
+async def _error_of(ask: ClusterQuery) -> TargetError | None:
     """Ask once more after a quick failure: one API server of several may be restarting."""
     try:
         try:

@@ -9,10 +9,10 @@ from collections import defaultdict
 from msgspec.structs import replace
 
 from failover.kube.labels import matches
-from failover.kube.pages import Page
+from failover.kube.pages import ListPage
 from failover.kube.pod_requests import pod_limits, pod_requests
 from failover.kube.quantities import millicores, whole
-from failover.kube.shapes import Container, Needs, PodSpec
+from failover.kube.shapes import Container, PodSpec, ResourceNeeds
 from failover.kube.template_shapes import LimitRange, Requirement, ResourceQuota
 from failover.model.resources import CPU, MEMORY, PODS
 from failover.model.scheduling import QuotaRoom
@@ -32,13 +32,13 @@ class Quotas:
 
     def __init__(self) -> None:
         self._quotas: defaultdict[str, list[ResourceQuota]] = defaultdict(list)
-        self._defaults: defaultdict[str, Needs] = defaultdict(Needs)
+        self._defaults: defaultdict[str, ResourceNeeds] = defaultdict(ResourceNeeds)
 
-    def add_quotas(self, page: Page[ResourceQuota]) -> None:
+    def add_quotas(self, page: ListPage[ResourceQuota]) -> None:
         for quota in page.items:
             self._quotas[quota.metadata.namespace].append(quota)
 
-    def add_defaults(self, page: Page[LimitRange]) -> None:
+    def add_defaults(self, page: ListPage[LimitRange]) -> None:
         for item in page.items:
             known = self._defaults[item.metadata.namespace]
             for one in (item.spec.limits if item.spec is not None else None) or ():
@@ -68,10 +68,10 @@ class Quotas:
         return tuple(found)
 
 
-def _with(container: Container, given: Needs) -> Container:
-    needs = container.resources or Needs()
+def _with(container: Container, given: ResourceNeeds) -> Container:
+    needs = container.resources or ResourceNeeds()
     limits, requests = needs.limits or {}, needs.requests or {}
-    filled = Needs(
+    filled = ResourceNeeds(
         limits={**(given.limits or {}), **limits}, requests={**(given.requests or {}), **limits, **requests}
     )
     return replace(container, resources=filled)

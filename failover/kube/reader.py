@@ -20,16 +20,16 @@ from failover.kube.connection.responses import (
 )
 from failover.kube.connection.transport import READ_TIMEOUT_S, Transport
 from failover.kube.fence import FENCE_PATH, epoch_of
-from failover.kube.inventory import Answers, Extras, Group, Item, Tables, state_of
+from failover.kube.inventory import Extras, Fetched, RawObject, Tables, WorkloadGroup, state_of
 from failover.kube.nodes import cpu_in_use
 from failover.kube.objects import autoscaler_path, list_path, object_path
-from failover.kube.pages import Page, PageDecoder, in_turn
-from failover.kube.questions import Ask, Questions, concerns_all
+from failover.kube.pages import ListPage, PageDecoder, in_turn
+from failover.kube.questions import ClusterQuery, Questions, concerns_all
 from failover.kube.quotas import LIMIT_RANGES_PATH, QUOTAS_PATH, Quotas
 from failover.kube.scaled_objects import scaled_objects_path
-from failover.kube.services import Service, services_path
-from failover.kube.shapes import Named, NodeMetrics
-from failover.kube.tables import NodeTable, PodTable, Table
+from failover.kube.services import ServiceObject, services_path
+from failover.kube.shapes import NamedObject, NodeMetrics
+from failover.kube.tables import NodeTable, ObjectTable, PodTable
 from failover.kube.template_shapes import LimitRange, ResourceQuota
 from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.inventory import WorkloadState
@@ -37,7 +37,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.time import Now
 
 T = TypeVar("T")
-TableT = TypeVar("TableT", bound=Table[Any])
+TableT = TypeVar("TableT", bound=ObjectTable[Any])
 
 PAGE, SLOW_PAGE = 500, 50
 PAGE_BYTES = 8 * 1024 * 1024
@@ -50,13 +50,13 @@ METRICS_PATH = "/apis/metrics.k8s.io/v1beta1/nodes"
 METRICS = PageDecoder(NodeMetrics)
 QUOTAS = PageDecoder(ResourceQuota)
 LIMIT_RANGES = PageDecoder(LimitRange)
-SERVICES = PageDecoder(Service)
+SERVICES = PageDecoder(ServiceObject)
 RAW = PageDecoder(Raw)
-_NAMED = json.Decoder(Named)
+_NAMED = json.Decoder(NamedObject)
 
 
 @dataclass(slots=True)
-class Progress:
+class ListProgress:
     """How far a list has got. `more`: the token of its next page. `limit`: objects on a page; it falls after each page that was late."""
 
     more: str = ""
@@ -98,12 +98,12 @@ class Reader:
         self,
         path: str,
         decoder: PageDecoder[T],
-        take: Callable[[Page[T]], None],
+        take: Callable[[ListPage[T]], None],
         query: str = "",
         accept: str = "",
         *,
         timeout_s: float = READ_TIMEOUT_S,
-        progress: Progress | None = None,
+        progress: ListProgress | None = None,
     ) -> int:
         """Returns the list's version. Gives each page of it to `take`, one per turn of the event loop.
 
@@ -116,7 +116,7 @@ class Reader:
             take(page)
             return page.more, page.version
 
-        at = progress or Progress()
+        at = progress or ListProgress()
         while True:
             limit = min(at.limit, self._limits.get(path, PAGE))
             after = f"&continue={quote(at.more)}" if at.more else ""
@@ -149,7 +149,7 @@ class Reader:
         """The objects of these names in a list, `whole` or their metadata alone; nothing for those that do not exist."""
         found: dict[str, dict[str, Any]] = {}
 
-        def take(page: Page[Raw]) -> None:
+        def take(page: ListPage[Raw]) -> None:
             for item in page.items:
                 name = _NAMED.decode(item).metadata.name
                 if name in names:
@@ -162,7 +162,7 @@ class Reader:
         """The metadata of all objects in a list."""
         found: list[dict[str, Any]] = []
 
-        def take(page: Page[Raw]) -> None:
+        def take(page: ListPage[Raw]) -> None:
             found.extend(json.decode(item)["metadata"] for item in page.items)
 
         await self.read_list(path, RAW, take, accept=METADATA_ONLY)
@@ -173,13 +173,13 @@ class Reader:
         for left in reversed(range(LIST_ATTEMPTS_MAX)):
             table = make()
             try:
-                return table, await self.fill_table(table, Progress())
+                return table, await self.fill_table(table, ListProgress())
             except ListExpired:
                 if not left:
                     raise
         raise AssertionError("unreachable")
 
-    async def fill_table(self, table: Table[Any], progress: Progress) -> int:
+    async def fill_table(self, table: ObjectTable[Any], progress: ListProgress) -> int:
         """Puts the rest of a list into the table, and returns the list's version."""
         return await self.read_list(
             f"/api/v1/{table.kind}", table.decoder, partial(_fill, table), table.selector, progress=progress
@@ -190,7 +190,7 @@ class Reader:
         pods, _ = await self.read_table(partial(PodTable, self._transport.target, workloads))
         return Tables(nodes, pods, now.mono)
 
-    async def read_rest(self, workloads: Sequence[WorkloadRef]) -> Answers:
+    async def read_rest(self, workloads: Sequence[WorkloadRef]) -> Fetched:
         """All that an inventory needs beside nodes and pods."""
         groups, extras = _groups(workloads), Extras()
         errors = await self._questions.ask(self._questions_about(groups, extras))
@@ -198,9 +198,11 @@ class Reader:
             if concerns_all(errors[key]):
                 raise errors[key]
         # Read last: a cluster that has died meanwhile must keep its last inventory, with the workloads that it ran.
-        return Answers(groups, extras, errors, await self.fence_epoch())
+        return Fetched(groups, extras, errors, await self.fence_epoch())
 
-    def _questions_about(self, groups: Mapping[str, Group], extras: Extras) -> dict[str, Ask]:
+    def _questions_about(
+        self, groups: Mapping[str, WorkloadGroup], extras: Extras
+    ) -> dict[str, ClusterQuery]:
         """Everything that may fail by itself, by its path, the workloads first."""
         timeout_s = self._transport.patience_s
         namespaces = dict.fromkeys(group.refs[0].namespace for group in groups.values())
@@ -225,7 +227,7 @@ class Reader:
         """The CPU in use, by the metrics API: a hint for the strategy `most-free`."""
         in_use: dict[str, int] = {}
 
-        def take(page: Page[NodeMetrics]) -> None:
+        def take(page: ListPage[NodeMetrics]) -> None:
             if page.odd:
                 raise ValueError(page.odd[0].problem)
             in_use.update({one.metadata.name: cpu_in_use(one) for one in page.items})
@@ -236,7 +238,7 @@ class Reader:
 
     async def _read_services(self, extras: Extras, namespace: str, timeout_s: float) -> None:
         """The Services of a namespace, if every one can be read."""
-        pages: list[Page[Service]] = []
+        pages: list[ListPage[ServiceObject]] = []
         await self.read_list(services_path(namespace), SERVICES, pages.append, timeout_s=timeout_s)
         if not any(page.odd for page in pages):
             extras.services[namespace] = [one for page in pages for one in page.items]
@@ -253,7 +255,9 @@ class Reader:
                 found[ref] = state
         return tuple(found[ref] for ref in refs)
 
-    async def _read_group(self, path: str, group: Group, timeout_s: float, *, always: bool = False) -> None:
+    async def _read_group(
+        self, path: str, group: WorkloadGroup, timeout_s: float, *, always: bool = False
+    ) -> None:
         """Few workloads are read one by one, many by list."""
         first = group.refs[0]
         try:
@@ -275,13 +279,13 @@ class Reader:
             group.autoscalers = await self._list(autoscaler_path(first.namespace), timeout_s)
             group.autoscalers += await self._scaled_objects(first.namespace, timeout_s, always=always)
 
-    async def _scaled_objects(self, namespace: str, timeout_s: float, *, always: bool) -> list[Item]:
+    async def _scaled_objects(self, namespace: str, timeout_s: float, *, always: bool) -> list[RawObject]:
         """Most clusters have no KEDA. Unless `always`, a namespace that showed none is asked only now and then."""
         left = self._without_keda.get(namespace, 0)
         if left and not always:
             self._without_keda[namespace] = left - 1
             return []
-        found: list[Item] = []
+        found: list[RawObject] = []
         with suppress(Forbidden):
             found = await self._list(scaled_objects_path(namespace), timeout_s)
         self._without_keda[namespace] = 0 if found else READINGS_WITHOUT_KEDA
@@ -289,8 +293,8 @@ class Reader:
 
     async def _few(
         self, wanted: Sequence[WorkloadRef], timeout_s: float
-    ) -> dict[WorkloadRef, Item | TargetError]:
-        found: dict[WorkloadRef, Item | TargetError] = {}
+    ) -> dict[WorkloadRef, RawObject | TargetError]:
+        found: dict[WorkloadRef, RawObject | TargetError] = {}
         for ref in wanted:
             try:
                 found[ref] = await self._transport.get(object_path(ref), timeout_s=timeout_s)
@@ -304,11 +308,11 @@ class Reader:
 
     async def _many(
         self, path: str, wanted: Sequence[WorkloadRef], timeout_s: float
-    ) -> dict[WorkloadRef, Item | TargetError]:
+    ) -> dict[WorkloadRef, RawObject | TargetError]:
         names = {ref.name: ref for ref in wanted}
-        found: dict[WorkloadRef, Item | TargetError] = {}
+        found: dict[WorkloadRef, RawObject | TargetError] = {}
 
-        def take(page: Page[Raw]) -> None:
+        def take(page: ListPage[Raw]) -> None:
             for item in page.items:
                 ref = names.get(_NAMED.decode(item).metadata.name)
                 if ref is not None:
@@ -317,9 +321,9 @@ class Reader:
         await self.read_list(path, RAW, take, timeout_s=timeout_s)
         return found
 
-    async def _list(self, path: str, timeout_s: float) -> list[Item]:
+    async def _list(self, path: str, timeout_s: float) -> list[RawObject]:
         """The objects of a short list; none if the cluster has no such API."""
-        found: list[Item] = []
+        found: list[RawObject] = []
         try:
             await self.read_list(
                 path,
@@ -332,15 +336,15 @@ class Reader:
         return found
 
 
-def _groups(refs: Sequence[WorkloadRef]) -> dict[str, Group]:
+def _groups(refs: Sequence[WorkloadRef]) -> dict[str, WorkloadGroup]:
     """The workloads by the path of their list."""
-    found: dict[str, Group] = defaultdict(Group)
+    found: dict[str, WorkloadGroup] = defaultdict(WorkloadGroup)
     for ref in refs:
         found[list_path(ref)].refs.append(ref)
     return dict(found)
 
 
-def _fill(table: Table[T], page: Page[T]) -> None:
+def _fill(table: ObjectTable[T], page: ListPage[T]) -> None:
     for item in page.items:
         table.put(item)
     for odd in page.odd:

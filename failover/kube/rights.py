@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
 
-from failover.kube.access import Access, in_words, words_of
+from failover.kube.access import GrantedPermissions, in_words, words_of
 from failover.kube.argo_rollouts import holder_of
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.connection.transport import Transport
@@ -51,7 +51,10 @@ async def check_rights(
 ) -> tuple[RightProblem, ...]:
     """Every missing right, missing workload and scale that a dry run refuses."""
     problems: list[RightProblem] = []
-    access, remedy = Access(transport), f"join it again, or apply `failover rbac --cluster {name}` there"
+    access, remedy = (
+        GrantedPermissions(transport),
+        f"join it again, or apply `failover rbac --cluster {name}` there",
+    )
     try:
         problems += missing_rights(name, await access.lacking(needed_rights(workloads, fence=fence)), remedy)
         if not problems:

@@ -8,7 +8,7 @@ from typing import Any
 from failover.kube.owner import OwnedCluster
 
 Item = Mapping[str, Any]
-ByName = Mapping[tuple[str, str], Item]
+ObjectsByName = Mapping[tuple[str, str], Item]
 """Objects by their namespace and name."""
 GATEWAY_GROUP = "gateway.networking.k8s.io"
 ROLLOUT_HASH = "rollouts-pod-template-hash"
@@ -18,7 +18,7 @@ PLAIN_PATH = re.compile(r"/(?:[\w~%/:@=,-]|\.(?![*+?{]))*", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Request:
+class RouteRequest:
     """A GET request. `host` is "" for a route that takes every host, and may be a wildcard such as `*.example.com`."""
 
     tls: bool
@@ -28,7 +28,7 @@ class Request:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Route:
+class IngressRoute:
     """A request that leads to the pods which `selector` matches in `namespace`.
 
     `source` names the object, such as "Ingress shop/web". `addresses` are the IP addresses or host names in the status of the
@@ -38,12 +38,12 @@ class Route:
     source: str
     namespace: str
     selector: Mapping[str, str]
-    request: Request
+    request: RouteRequest
     addresses: tuple[str, ...]
     declared: bool = True
 
 
-async def read_routes(cluster: OwnedCluster) -> list[Route]:
+async def read_routes(cluster: OwnedCluster) -> list[IngressRoute]:
     """All routes of a cluster, except those of kinds that its owner may not list. Raises TargetError."""
     ingresses = await cluster.items("/apis/networking.k8s.io/v1/ingresses") or []
     http_routes = await _of_gateway_api(cluster, "httproutes")
@@ -70,7 +70,7 @@ def routes_of(
     ingresses: Sequence[Item] = (),
     http_routes: Sequence[Item] = (),
     gateways: Sequence[Item] = (),
-) -> list[Route]:
+) -> list[IngressRoute]:
     """The routes of these objects. A rule whose Service is missing, or has no selector, gives none."""
     known_services, known_gateways = _by_name(services), _by_name(gateways)
     return [
@@ -79,11 +79,11 @@ def routes_of(
     ]
 
 
-def _by_name(items: Sequence[Item]) -> ByName:
+def _by_name(items: Sequence[Item]) -> ObjectsByName:
     return {(one["metadata"]["namespace"], one["metadata"]["name"]): one for one in items}
 
 
-def _selector(services: ByName, namespace: str, name: str) -> dict[str, str]:
+def _selector(services: ObjectsByName, namespace: str, name: str) -> dict[str, str]:
     selector = (services.get((namespace, name), {}).get("spec") or {}).get("selector") or {}
     return {key: value for key, value in selector.items() if key != ROLLOUT_HASH}
 
@@ -104,7 +104,7 @@ def _covers(pattern: str, host: str) -> bool:
 # -- Ingress -----------------------------------------------------------------------------------------------------------
 
 
-def _of_ingress(item: Item, services: ByName) -> Iterator[Route]:
+def _of_ingress(item: Item, services: ObjectsByName) -> Iterator[IngressRoute]:
     namespace, spec = item["metadata"]["namespace"], item.get("spec") or {}
     reported = ((item.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     addresses = tuple(filter(None, (one.get("ip") or one.get("hostname") for one in reported)))
@@ -122,11 +122,11 @@ def _of_ingress(item: Item, services: ByName) -> Iterator[Route]:
             has_tls = any(not one or _covers(one, name) for one in certified)
             for tls in (True,) if has_tls else (False, True):
                 for port in _ingress_ports(ports, tls=tls):
-                    yield Route(
+                    yield IngressRoute(
                         source=f"Ingress {namespace}/{item['metadata']['name']}",
                         namespace=namespace,
                         selector=selector,
-                        request=Request(tls=tls, port=port, host=name, path=path),
+                        request=RouteRequest(tls=tls, port=port, host=name, path=path),
                         addresses=addresses,
                         declared=tls == has_tls,
                     )
@@ -154,7 +154,7 @@ def _ingress_ports(reported: Sequence[int], *, tls: bool) -> list[int]:
 # -- HTTPRoute ---------------------------------------------------------------------------------------------------------
 
 
-def _of_http_route(item: Item, services: ByName, gateways: ByName) -> Iterator[Route]:
+def _of_http_route(item: Item, services: ObjectsByName, gateways: ObjectsByName) -> Iterator[IngressRoute]:
     namespace, spec = item["metadata"]["namespace"], item.get("spec") or {}
     rules = list(_http_route_rules(spec, namespace, services))
     for gateway, listener in _listeners(spec, namespace, gateways):
@@ -162,16 +162,16 @@ def _of_http_route(item: Item, services: ByName, gateways: ByName) -> Iterator[R
         tls, port = listener["protocol"] == "HTTPS", int(listener["port"])
         for host in _shared_hosts(spec.get("hostnames") or (), listener.get("hostname") or ""):
             for path, backend_namespace, selector in rules:
-                yield Route(
+                yield IngressRoute(
                     source=f"HTTPRoute {namespace}/{item['metadata']['name']}",
                     namespace=backend_namespace,
                     selector=selector,
-                    request=Request(tls=tls, port=port, host=host, path=path),
+                    request=RouteRequest(tls=tls, port=port, host=host, path=path),
                     addresses=addresses,
                 )
 
 
-def _listeners(spec: Item, namespace: str, gateways: ByName) -> Iterator[tuple[Item, Item]]:
+def _listeners(spec: Item, namespace: str, gateways: ObjectsByName) -> Iterator[tuple[Item, Item]]:
     """The HTTP and HTTPS listeners that the route's `parentRefs` name, each with its Gateway."""
     for parent in spec.get("parentRefs") or ():
         if (parent.get("group", GATEWAY_GROUP), parent.get("kind", "Gateway")) != (GATEWAY_GROUP, "Gateway"):
@@ -198,7 +198,7 @@ def _shared_hosts(of_route: Sequence[str], of_listener: str) -> list[str]:
 
 
 def _http_route_rules(
-    spec: Item, namespace: str, services: ByName
+    spec: Item, namespace: str, services: ObjectsByName
 ) -> Iterator[tuple[str, str, Mapping[str, str]]]:
     """The path of each match that a plain GET request meets, with the namespace and the selector of each of its Services."""
     for rule in spec.get("rules") or ():

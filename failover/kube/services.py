@@ -4,29 +4,29 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import field
 
-from failover.kube.shapes import Shape
+from failover.kube.shapes import ApiShape
 
 
-class ServiceSpec(Shape):
+class ServiceSpec(ApiShape):
     type: str | None = None
     selector: dict[str, str] | None = None
     external_ips: list[str] | None = field(default=None, name="externalIPs")
 
 
-class Ingress(Shape):
+class Ingress(ApiShape):
     ip: str | None = None
     hostname: str | None = None
 
 
-class LoadBalancer(Shape):
+class LoadBalancerStatus(ApiShape):
     ingress: list[Ingress] | None = None
 
 
-class ServiceStatus(Shape):
-    load_balancer: LoadBalancer | None = None
+class ServiceStatus(ApiShape):
+    load_balancer: LoadBalancerStatus | None = None
 
 
-class Service(Shape):
+class ServiceObject(ApiShape):
     spec: ServiceSpec
     status: ServiceStatus | None = None
 
@@ -36,7 +36,7 @@ def services_path(namespace: str) -> str:
     return f"/api/v1/namespaces/{namespace}/services"
 
 
-def selecting(services: Sequence[Service], pods: Sequence[Mapping[str, str]]) -> list[Service]:
+def selecting(services: Sequence[ServiceObject], pods: Sequence[Mapping[str, str]]) -> list[ServiceObject]:
     """The Services that select one of these pods, given by their labels. An alias, or one without a selector, selects none."""
     return [
         one
@@ -47,7 +47,7 @@ def selecting(services: Sequence[Service], pods: Sequence[Mapping[str, str]]) ->
     ]
 
 
-def outside_addresses(services: Sequence[Service]) -> tuple[str, ...]:
+def outside_addresses(services: Sequence[ServiceObject]) -> tuple[str, ...]:
     """Addresses and host names of load balancers, and external IPs, sorted."""
     found: set[str | None] = set()
     for one in services:

@@ -6,32 +6,32 @@ Every field may be absent or null, as the Kubernetes API leaves out what is empt
 
 from msgspec import Raw, Struct
 
-Amounts = dict[str, str | int | float]
+Quantities = dict[str, str | int | float]
 """Quantities by the name of the resource."""
 
 
-class Shape(Struct, gc=False, rename="camel"):
+class ApiShape(Struct, gc=False, rename="camel"):
     """Fields have the names of the API, written in camel case there."""
 
 
-class Needs(Shape):
+class ResourceNeeds(ApiShape):
     """`resources` of a container or of a pod."""
 
-    requests: Amounts | None = None
-    limits: Amounts | None = None
+    requests: Quantities | None = None
+    limits: Quantities | None = None
 
 
-class Container(Shape):
-    resources: Needs | None = None
+class Container(ApiShape):
+    resources: ResourceNeeds | None = None
     restart_policy: str | None = None
 
 
-class PodSpec(Shape):
+class PodSpec(ApiShape):
     node_name: str | None = None
     containers: list[Container] | None = None
     init_containers: list[Container] | None = None
-    overhead: Amounts | None = None
-    resources: Needs | None = None
+    overhead: Quantities | None = None
+    resources: ResourceNeeds | None = None
 
 
 class AdmittedSpec(PodSpec):
@@ -43,23 +43,23 @@ class AdmittedSpec(PodSpec):
     priority_class_name: str | None = None
 
 
-class Owner(Shape):
+class OwnerReference(ApiShape):
     kind: str
     name: str
     controller: bool | None = None
 
 
-class PodMetadata(Shape):
+class PodMetadata(ApiShape):
     uid: str = ""
     name: str = ""
     namespace: str = ""
     labels: dict[str, str] | None = None
-    owner_references: list[Owner] | None = None
+    owner_references: list[OwnerReference] | None = None
     creation_timestamp: str | None = None
     deletion_timestamp: str | None = None
 
 
-class Condition(Shape):
+class StatusCondition(ApiShape):
     type: str
     status: str
     reason: str | None = None
@@ -67,106 +67,106 @@ class Condition(Shape):
     last_transition_time: str | None = None
 
 
-class PodStatus(Shape):
+class PodStatus(ApiShape):
     """The states of containers stay raw: only those of pods that are not ready are read."""
 
     phase: str | None = None
-    conditions: list[Condition] | None = None
+    conditions: list[StatusCondition] | None = None
     container_statuses: Raw = Raw(b"null")
     init_container_statuses: Raw = Raw(b"null")
 
 
-class Pod(Shape):
+class Pod(ApiShape):
     metadata: PodMetadata | None = None
     spec: AdmittedSpec | None = None
     status: PodStatus | None = None
 
 
-class Waiting(Shape):
+class WaitingState(ApiShape):
     reason: str | None = None
     message: str | None = None
 
 
-class Terminated(Shape):
+class Terminated(ApiShape):
     exit_code: int | None = None
     reason: str | None = None
     message: str | None = None
 
 
-class ContainerState(Shape):
-    waiting: Waiting | None = None
+class ContainerState(ApiShape):
+    waiting: WaitingState | None = None
     terminated: Terminated | None = None
 
 
-class ContainerStatus(Shape):
+class ContainerStatus(ApiShape):
     ready: bool | None = None
     state: ContainerState | None = None
     last_state: ContainerState | None = None
 
 
-class PlacedSpec(Shape):
+class PlacedSpec(ApiShape):
     node_name: str | None = None
 
 
-class PlacedPod(Shape):
+class PlacedPod(ApiShape):
     """A pod of which only the node is read."""
 
     spec: PlacedSpec | None = None
 
 
-class Identity(Shape):
+class ObjectIdentity(ApiShape):
     uid: str = ""
     namespace: str = ""
     name: str = ""
     resource_version: str = ""
 
 
-class Identified(Shape):
+class Identified(ApiShape):
     """Any object of a watch. `code`: of a Status, which stands in its place after an error."""
 
-    metadata: Identity | None = None
+    metadata: ObjectIdentity | None = None
     code: int = 0
 
 
-class NamedMetadata(Shape):
+class NamedMetadata(ApiShape):
     name: str
 
 
-class Named(Shape):
+class NamedObject(ApiShape):
     """Any object of which only the name is read."""
 
     metadata: NamedMetadata
 
 
-class Taint(Shape):
+class Taint(ApiShape):
     key: str | None = None
     value: str | None = None
     effect: str | None = None
 
 
-class NodeSpec(Shape):
+class NodeSpec(ApiShape):
     unschedulable: bool | None = None
     taints: list[Taint] | None = None
 
 
-class NodeStatus(Shape):
-    allocatable: Amounts | None = None
-    conditions: list[Condition] | None = None
+class NodeStatus(ApiShape):
+    allocatable: Quantities | None = None
+    conditions: list[StatusCondition] | None = None
 
 
-class NodeMetadata(Shape):
+class NodeMetadata(ApiShape):
     name: str
     labels: dict[str, str] | None = None
 
 
-class Node(Shape):
+class Node(ApiShape):
     metadata: NodeMetadata
     spec: NodeSpec | None = None
     status: NodeStatus | None = None
 
 
-class NodeMetrics(Shape):
+class NodeMetrics(ApiShape):
     """What a node uses now, by the cluster's metrics API."""
 
     metadata: NamedMetadata
-    usage: Amounts
+    usage: Quantities

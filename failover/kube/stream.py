@@ -16,14 +16,14 @@ from msgspec import Raw, Struct, json
 from failover.kube.connection.responses import ListExpired, NoAnswer
 from failover.kube.connection.transport import Transport
 from failover.kube.pages import version_in
-from failover.kube.reader import LIST_ATTEMPTS_MAX, METADATA_ONLY, RAW, Progress, Reader
-from failover.kube.shapes import Identified, Identity
-from failover.kube.tables import Table, differences
+from failover.kube.reader import LIST_ATTEMPTS_MAX, METADATA_ONLY, RAW, ListProgress, Reader
+from failover.kube.shapes import Identified, ObjectIdentity
+from failover.kube.tables import ObjectTable, differences
 from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ports import Clock
 from failover.supervision import cancel_and_wait
 
-TableT = TypeVar("TableT", bound=Table[Any])
+TableT = TypeVar("TableT", bound=ObjectTable[Any])
 NEVER = float("-inf")
 SHORT_WATCH_S = 3
 """An API server sends a bookmark about 2 s before the end of a watch, up to a second earlier or later, and none in a shorter watch."""
@@ -32,15 +32,17 @@ HANGS_AFTER_S = 6.0
 ASKED_MAX = 8
 
 
-class Event(Struct, gc=False):
+class WatchEvent(Struct, gc=False):
     type: str
     object: Raw
 
 
-_EVENT, _IDENTIFIED = json.Decoder(Event), json.Decoder(Identified)
+_EVENT, _IDENTIFIED = json.Decoder(WatchEvent), json.Decoder(Identified)
 
 
-async def events(transport: Transport, path: str, length_s: int) -> AsyncGenerator[tuple[Event, Identity]]:
+async def events(
+    transport: Transport, path: str, length_s: int
+) -> AsyncGenerator[tuple[WatchEvent, ObjectIdentity]]:
     """Those of one watch. `path`: with a query. Raises ListExpired for a version that is too old, and any other TargetError."""
     query = f"{path}&timeoutSeconds={length_s}"
     async with aclosing(transport.connection.lines(query, length_s + HANGS_AFTER_S)) as lines:
@@ -58,7 +60,7 @@ async def events(transport: Transport, path: str, length_s: int) -> AsyncGenerat
                 if about.code == 429:
                     raise Throttled(sentence, target=transport.target, retry_after_s=None)
                 raise (ListExpired if about.code == 410 else Unavailable)(sentence, target=transport.target)
-            yield event, about.metadata or Identity()
+            yield event, about.metadata or ObjectIdentity()
 
 
 class Stream(Generic[TableT]):
@@ -82,7 +84,7 @@ class Stream(Generic[TableT]):
         self.table, self.version, self.proven_mono = make(), 0, NEVER
         self._asked: deque[tuple[float, int]] = deque(maxlen=ASKED_MAX)
         """The reads that the watch has not reached: when each began, and its version."""
-        self._unfinished: tuple[float, TableT, Progress] | None = None
+        self._unfinished: tuple[float, TableT, ListProgress] | None = None
         self._read_s = 0.0
 
     def forget(self) -> None:
@@ -93,7 +95,11 @@ class Stream(Generic[TableT]):
     async def list(self) -> None:
         """Goes on with a list whose last page was late. The table is then as old as that list's first page."""
         for left in reversed(range(LIST_ATTEMPTS_MAX)):
-            began, table, progress = self._unfinished or (self._clock.now().mono, self._make(), Progress())
+            began, table, progress = self._unfinished or (
+                self._clock.now().mono,
+                self._make(),
+                ListProgress(),
+            )
             if not progress.more:
                 began, table = self._clock.now().mono, self._make()
             self._unfinished = None
@@ -181,7 +187,7 @@ class Stream(Generic[TableT]):
                 if self.proven_mono >= until_mono and self._clock.now().mono >= ends:
                     return
 
-    async def _events(self, since: int, length_s: int) -> AsyncGenerator[tuple[Event, int]]:
+    async def _events(self, since: int, length_s: int) -> AsyncGenerator[tuple[WatchEvent, int]]:
         path = f"/api/v1/{self.table.kind}?watch=1&allowWatchBookmarks=true&resourceVersion={since}{self.table.selector}"
         async with aclosing(events(self._transport, path, length_s)) as found:
             async for event, identity in found:
@@ -194,6 +200,6 @@ class Stream(Generic[TableT]):
             self._on_proof()
 
 
-def _apply(table: Table[Any], event: Event) -> None:
+def _apply(table: ObjectTable[Any], event: WatchEvent) -> None:
     if event.type != "BOOKMARK":
         table.put(table.decoder.decode_one(event.object), gone=event.type == "DELETED")

@@ -11,17 +11,17 @@ from msgspec.structs import replace
 from failover.kube.nodes import ReadyNode, ready_node
 from failover.kube.pages import Odd, PageDecoder
 from failover.kube.pod_requests import pod_requests
-from failover.kube.pods import Replica, Replicas
-from failover.kube.shapes import Identified, Identity, Node, PlacedPod, Pod, PodMetadata
+from failover.kube.pods import Replica, ReplicaReader
+from failover.kube.shapes import Identified, Node, ObjectIdentity, PlacedPod, Pod, PodMetadata
 from failover.model.errors import Unavailable
 from failover.model.policy import WorkloadRef
 from failover.model.resources import CPU, MEMORY, PODS, Resources
 
 T = TypeVar("T")
-Requests = tuple[tuple[str, int], ...]
+PodRequests = tuple[tuple[str, int], ...]
 PODS_MAX = 200_000
 """Kubernetes itself is made for 150,000."""
-EVERYTHING: Requests = ((CPU, 1 << 40), (MEMORY, 1 << 60), (PODS, 1 << 20))
+EVERYTHING: PodRequests = ((CPU, 1 << 40), (MEMORY, 1 << 60), (PODS, 1 << 20))
 """The requests of a pod that cannot be read: its node then counts as full."""
 DONE = ("Succeeded", "Failed")
 """Phases of pods that hold nothing of their node any more."""
@@ -33,7 +33,7 @@ class TooManyPods(Unavailable):
     """The cluster is unreadable, never empty."""
 
 
-class Table(Protocol[T]):
+class ObjectTable(Protocol[T]):
     """`selector`: the part of a query that leaves out objects of no interest."""
 
     kind: ClassVar[str]
@@ -45,7 +45,7 @@ class Table(Protocol[T]):
     def __len__(self) -> int: ...
 
 
-def differences(one: Table[T], other: Table[T]) -> int:
+def differences(one: ObjectTable[T], other: ObjectTable[T]) -> int:
     """The number of objects that two tables do not have alike."""
     ours, theirs = one.contents(), other.contents()
     return sum(ours.get(key, one) != theirs.get(key, other) for key in ours.keys() | theirs.keys())
@@ -99,11 +99,11 @@ class PodTable:
     decoder = PageDecoder(Pod)
 
     def __init__(self, cluster: str, workloads: Iterable[WorkloadRef]) -> None:
-        self._cluster, self.reading = cluster, Replicas(workloads)
-        self._pods: dict[Hashable, tuple[str, Requests]] = {}
+        self._cluster, self.reading = cluster, ReplicaReader(workloads)
+        self._pods: dict[Hashable, tuple[str, PodRequests]] = {}
         self._replicas: dict[Hashable, Replica] = {}
         self._odd: dict[Hashable, str] = {}
-        self._requests: dict[Requests, Requests] = {}
+        self._requests: dict[PodRequests, PodRequests] = {}
         self._sums: dict[str, dict[str, int]] = {}
 
     def put(self, item: Pod | Odd, *, gone: bool = False) -> None:
@@ -122,7 +122,7 @@ class PodTable:
         self._pods[key] = row = self._odd_row(key, item) if isinstance(item, Odd) else self._row(key, item)
         self._count(*row, 1)
 
-    def _row(self, key: Hashable, pod: Pod) -> tuple[str, Requests]:
+    def _row(self, key: Hashable, pod: Pod) -> tuple[str, PodRequests]:
         if (replica := self.reading.of(pod)) is not None:
             self._replicas[key] = replica
         if pod.spec is None or not (node := pod.spec.node_name):
@@ -133,7 +133,7 @@ class PodTable:
             return self._filling(key, node, error)
         return intern(node), self._requests.setdefault(requests, requests)
 
-    def _odd_row(self, key: Hashable, odd: Odd) -> tuple[str, Requests]:
+    def _odd_row(self, key: Hashable, odd: Odd) -> tuple[str, PodRequests]:
         try:
             spec = _PLACED.decode(odd.text).spec
         except (ValueError, RecursionError):
@@ -147,11 +147,11 @@ class PodTable:
             else ("", ())
         )
 
-    def _filling(self, key: Hashable, node: str, problem: object) -> tuple[str, Requests]:
+    def _filling(self, key: Hashable, node: str, problem: object) -> tuple[str, PodRequests]:
         self._odd[key] = f"a pod on {node} cannot be read ({problem}), so the node counts as full"
         return node, EVERYTHING
 
-    def _count(self, node: str, requests: Requests, sign: int) -> None:
+    def _count(self, node: str, requests: PodRequests, sign: int) -> None:
         if not node:
             return
         sums = self._sums.setdefault(node, {})
@@ -185,14 +185,14 @@ class PodTable:
         return len(self._pods)
 
 
-def _identity(odd: Odd) -> Identity:
+def _identity(odd: Odd) -> ObjectIdentity:
     try:
-        return _IDENTIFIED.decode(odd.text).metadata or Identity()
+        return _IDENTIFIED.decode(odd.text).metadata or ObjectIdentity()
     except (ValueError, RecursionError):
-        return Identity()
+        return ObjectIdentity()
 
 
-def _key(metadata: Identity | PodMetadata | None) -> Hashable:
+def _key(metadata: ObjectIdentity | PodMetadata | None) -> Hashable:
     """64 bits instead of the UID's 36 characters. A pod that names itself in no way is like no other."""
     if metadata is None or not (metadata.uid or metadata.name):
         return object()

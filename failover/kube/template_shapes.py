@@ -1,17 +1,17 @@
 """The fields of a pod template, of quotas and of namespace defaults that say where new replicas may run."""
 
-from failover.kube.shapes import Amounts, Container, PodSpec, Shape
+from failover.kube.shapes import ApiShape, Container, PodSpec, Quantities
 
 
-class Port(Shape):
+class ContainerPort(ApiShape):
     host_port: int | None = None
 
 
 class TemplateContainer(Container):
-    ports: list[Port] | None = None
+    ports: list[ContainerPort] | None = None
 
 
-class Requirement(Shape):
+class Requirement(ApiShape):
     """One line of `matchExpressions`."""
 
     key: str
@@ -19,48 +19,48 @@ class Requirement(Shape):
     values: list[str] | None = None
 
 
-class LabelSelector(Shape):
+class LabelSelector(ApiShape):
     match_labels: dict[str, str] | None = None
     match_expressions: list[Requirement] | None = None
 
 
-class NodeSelectorTerm(Shape):
+class NodeSelectorTerm(ApiShape):
     match_expressions: list[Requirement] | None = None
     match_fields: list[Requirement] | None = None
 
 
-class NodeSelector(Shape):
+class NodeSelector(ApiShape):
     node_selector_terms: list[NodeSelectorTerm] | None = None
 
 
-class NodeAffinity(Shape):
+class NodeAffinity(ApiShape):
     required_during_scheduling_ignored_during_execution: NodeSelector | None = None
 
 
-class PodAffinityTerm(Shape):
+class PodAffinityTerm(ApiShape):
     topology_key: str
     label_selector: LabelSelector | None = None
     namespaces: list[str] | None = None
 
 
-class PodAntiAffinity(Shape):
+class PodAntiAffinity(ApiShape):
     required_during_scheduling_ignored_during_execution: list[PodAffinityTerm] | None = None
 
 
-class Affinity(Shape):
+class Affinity(ApiShape):
     node_affinity: NodeAffinity | None = None
     pod_affinity: PodAntiAffinity | None = None
     pod_anti_affinity: PodAntiAffinity | None = None
 
 
-class Toleration(Shape):
+class Toleration(ApiShape):
     key: str | None = None
     operator: str | None = None
     value: str | None = None
     effect: str | None = None
 
 
-class SpreadConstraint(Shape):
+class SpreadConstraint(ApiShape):
     topology_key: str = ""
     max_skew: int = 1
     when_unsatisfiable: str = "DoNotSchedule"
@@ -80,56 +80,56 @@ class TemplateSpec(PodSpec):
     topology_spread_constraints: list[SpreadConstraint] | None = None
 
 
-class TemplateMetadata(Shape):
+class TemplateMetadata(ApiShape):
     labels: dict[str, str] | None = None
 
 
-class PodTemplate(Shape):
+class PodTemplate(ApiShape):
     metadata: TemplateMetadata | None = None
     spec: TemplateSpec | None = None
 
 
-class InNamespace(Shape):
+class InNamespace(ApiShape):
     name: str
     namespace: str
 
 
-class ScopeSelector(Shape):
+class ScopeSelector(ApiShape):
     match_expressions: list["ScopeRequirement"] | None = None
 
 
-class ScopeRequirement(Shape):
+class ScopeRequirement(ApiShape):
     scope_name: str
     operator: str
     values: list[str] | None = None
 
 
-class QuotaSpec(Shape):
+class QuotaSpec(ApiShape):
     scopes: list[str] | None = None
     scope_selector: ScopeSelector | None = None
 
 
-class QuotaStatus(Shape):
-    hard: Amounts | None = None
-    used: Amounts | None = None
+class QuotaStatus(ApiShape):
+    hard: Quantities | None = None
+    used: Quantities | None = None
 
 
-class ResourceQuota(Shape):
+class ResourceQuota(ApiShape):
     metadata: InNamespace
     spec: QuotaSpec | None = None
     status: QuotaStatus | None = None
 
 
-class LimitRangeItem(Shape):
+class LimitRangeItem(ApiShape):
     type: str
-    default: Amounts | None = None
-    default_request: Amounts | None = None
+    default: Quantities | None = None
+    default_request: Quantities | None = None
 
 
-class LimitRangeSpec(Shape):
+class LimitRangeSpec(ApiShape):
     limits: list[LimitRangeItem] | None = None
 
 
-class LimitRange(Shape):
+class LimitRange(ApiShape):
     metadata: InNamespace
     spec: LimitRangeSpec | None = None

@@ -12,7 +12,7 @@ from failover.model.journal import JournalEntry, Run, StepState
 from failover.model.plan import RunKind
 from failover.model.steps import ChangeRecordsStep, ScaleStep
 
-Answer = tuple[Run, ...]
+AnswerRuns = tuple[Run, ...]
 """Runs that follow each other, away from the same clusters. None of them changes what another has changed."""
 
 
@@ -21,9 +21,9 @@ def moving(runs: Iterable[Run]) -> list[Run]:
     return [run for run in runs if run.plan.run_kind is not RunKind.PREPARATION]
 
 
-def joined(runs: Sequence[Run]) -> list[Answer]:
+def joined(runs: Sequence[Run]) -> list[AnswerRuns]:
     """All runs in order, those that together answer one loss as one answer; any other run stands alone."""
-    answers: list[Answer] = []
+    answers: list[AnswerRuns] = []
     for run in runs:
         if answers and _continues_answer(answers[-1], run):
             answers[-1] = (*answers[-1], run)
@@ -32,7 +32,7 @@ def joined(runs: Sequence[Run]) -> list[Answer]:
     return answers
 
 
-def the_answer(runs: Sequence[Run]) -> Answer:
+def the_answer(runs: Sequence[Run]) -> AnswerRuns:
     """The runs that a report is about: those that answer the first loss, or else the first that moves something."""
     answers = joined(runs)
     losses = [answer for answer in answers if answer[0].plan.run_kind.answers_loss]
@@ -40,7 +40,7 @@ def the_answer(runs: Sequence[Run]) -> Answer:
     return (losses or others or answers)[0]
 
 
-def report_answer(answer: Answer, entries: Sequence[JournalEntry]) -> RunReport:
+def report_answer(answer: AnswerRuns, entries: Sequence[JournalEntry]) -> RunReport:
     """The report of the first run, with the phases that only a later one reached, and the record sets of all."""
     first, *later = (report(run, [entry for entry in entries if entry.run == run.id]) for run in answer)
     for item in later:
@@ -65,7 +65,7 @@ def _either(first: float | None, later: float | None) -> float | None:
     return later if first is None else first
 
 
-def _continues_answer(answer: Answer, run: Run) -> bool:
+def _continues_answer(answer: AnswerRuns, run: Run) -> bool:
     """The run does the rest of this answer."""
     before = answer[-1].plan
     same_loss = before.run_kind.answers_loss and run.plan.run_kind.answers_loss

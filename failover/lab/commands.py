@@ -13,7 +13,7 @@ from failover.lab.processes import LabError, LabProcesses
 POLL_S = 0.1
 
 
-class Command:
+class LabCommand:
     """One command. It starts at once."""
 
     def __init__(self, lab: LabProcesses, arguments: Sequence[str]) -> None:

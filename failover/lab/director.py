@@ -11,13 +11,13 @@ from typing import Any
 
 from failover.execution.runs.fold import fold
 from failover.lab.answers import joined, moving, report_answer, the_answer
-from failover.lab.commands import Command, write_page
+from failover.lab.commands import LabCommand, write_page
 from failover.lab.database.truth import check_printed_time, report_of, true_loss, truth_of, who_writes
 from failover.lab.faults import switch
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.scenario import Scenario
 from failover.lab.truth import (
-    Watch,
+    AnswerWatch,
     check_fenced_off,
     check_home,
     check_moved,
@@ -53,12 +53,12 @@ class Director:
     ) -> None:
         """`kept`: the lab's folder outlives it."""
         self._kept = kept
-        self._commands: list[Command] = []
+        self._commands: list[LabCommand] = []
         self._page: Path | None = None
         self.scenario, self.lab = scenario, lab
         self._write_line = tell
         self._began = time.monotonic()
-        self._watch = Watch(lab)
+        self._watch = AnswerWatch(lab)
         self._verdicts: dict[str, str] = {}
         self._worst: dict[str, str] = {}
         self._shown_entries = 0
@@ -306,7 +306,7 @@ class Director:
 
     def _start_command(self, argument: list[str]) -> None:
         self.say(f"$ failover {' '.join(argument)}")
-        self._commands.append(Command(self.lab, argument))
+        self._commands.append(LabCommand(self.lab, argument))
 
     def _wait_command(self, argument: dict[str, Any] | None) -> str:
         """For the command that started last. `exit`: its code, if not 0."""

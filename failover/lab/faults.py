@@ -13,7 +13,7 @@ from failover.lab.nameserver.faults import Faults
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.providers.shared import ProviderFaults
 
-Fault = Callable[[LabProcesses, str, bool, dict[str, Any]], None]
+LabFault = Callable[[LabProcesses, str, bool, dict[str, Any]], None]
 NAME_SERVERS = {"0": 0, "primary": 0, "1": 1, "secondary": 1}
 FLAPPING = {"down_s": 5.0, "up_s": 8.0}
 """Longer than `fall` and `rise` take in the lab, so that verdicts follow."""
@@ -45,7 +45,7 @@ def region(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) ->
             lab.spawn_vantage(target)
 
 
-def member_fault(fault: str) -> Fault:
+def member_fault(fault: str) -> LabFault:
     """Create a fault of the database's member in a domain."""
 
     def switch(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) -> None:
@@ -85,7 +85,7 @@ def store_path(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]
     lab.send_signal(f"path-{target}", signal.SIGSTOP if on else signal.SIGCONT)
 
 
-def cluster_faults(part: str, values: dict[str, Any]) -> Fault:
+def cluster_faults(part: str, values: dict[str, Any]) -> LabFault:
     """Create a fault that is set at each cluster of a domain. `values`: its fields and defaults; options replace them."""
 
     def switch(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) -> None:
@@ -178,7 +178,7 @@ def _check_options(options: dict[str, Any], known: dict[str, Any]) -> None:
             raise LabError(f"this fault has no option {name!r}; it has {', '.join(sorted(known)) or 'none'}")
 
 
-FAULTS: dict[str, Fault] = {
+FAULTS: dict[str, LabFault] = {
     "region": region,
     "datacenter": datacenter,
     "control-plane": cluster_faults("api", {"down": True}),

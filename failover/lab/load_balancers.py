@@ -15,7 +15,7 @@ LAST = 250
 """The last address of a cluster's network."""
 
 
-class LoadBalancers:
+class LabLoadBalancers:
     """Follows the Services of one cluster. `main`: the cluster's own endpoint, whose faults hold for these as well.
 
     `number`: unique among the clusters of this machine, such as a port. It gives the network of the addresses.

@@ -33,7 +33,7 @@ ALIAS_TTL = 2
 
 CHECKING: set[asyncio.Task[None]] = set()
 Fake = Route53Fake | CloudDNSFake | CloudflareFake | AzureFake
-Provider = list[NameServer] | Fake | SwitchFake
+LabProvider = list[NameServer] | Fake | SwitchFake
 
 
 async def serve(config: dict[str, Any], control: Path) -> None:
@@ -76,11 +76,11 @@ def _tell_refused(provider: str, said: str, sent: str, stands: str) -> None:
     sys.stdout.flush()
 
 
-def _servers(provider: Provider) -> list[NameServer]:
+def _servers(provider: LabProvider) -> list[NameServer]:
     return provider if isinstance(provider, list) else provider.name_servers.servers
 
 
-async def _start(config: dict[str, Any], one: dict[str, Any]) -> Provider:
+async def _start(config: dict[str, Any], one: dict[str, Any]) -> LabProvider:
     """Start one provider with the lab's records, and write the credentials file that its clients need."""
     if one["provider"] == "rfc2136":
         return await _start_servers(config, one["ports"])

@@ -23,9 +23,9 @@ def owner_records(lab: Lab, provider: str) -> list[dict[str, Any]]:
     names = [f"{application.name}.{ZONE}." for application in lab.applications]
     if CAPABILITIES[provider].switch:
         from failover.lab.providers.switch_fakes import SWITCH_FAKES
-        from failover.lab.providers.switches import Place
+        from failover.lab.providers.switches import MemberSetup
 
-        places = [Place(one.name, one.address) for one in lab.clusters]
+        places = [MemberSetup(one.name, one.address) for one in lab.clusters]
         return [SWITCH_FAKES[provider].written(name, places) for name in names]
     if provider == "route53":
         return [_alias(lab, name, cluster, weight) for name in names for cluster, weight in _weighted(lab)]

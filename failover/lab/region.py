@@ -16,14 +16,14 @@ from failover.lab.certificates import server_context
 from failover.lab.control import listen
 from failover.lab.database.operator import Operator
 from failover.lab.endpoints import Endpoint
-from failover.lab.kubeapi.access import EVERYTHING, Access
+from failover.lab.kubeapi.access import EVERYTHING, TokenTable
 from failover.lab.kubeapi.kinds import KINDS
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.ledger import Ledger
 from failover.lab.kubeapi.objects import ObjectStore
 from failover.lab.kubeapi.server import ApiServer
 from failover.lab.kubeapi.server_side_apply import with_scaled_by
-from failover.lab.load_balancers import LoadBalancers
+from failover.lab.load_balancers import LabLoadBalancers
 from failover.lab.topology import NODE
 from failover.supervision import cancel_and_wait
 from failover.web.read_buffers import use_small_read_buffers
@@ -31,14 +31,14 @@ from failover.web.read_buffers import use_small_read_buffers
 BY_KIND = {kind.kind: kind for kind in KINDS.values()}
 
 
-class Region:
+class LabRegion:
     """All clusters of one region."""
 
     def __init__(self, config: dict[str, Any]) -> None:
         tls = server_context(Path(config["certificate"]), Path(config["key"]))
         self.servers: dict[str, ApiServer] = {}
         self.endpoints: dict[str, Endpoint] = {}
-        self._balancers: list[LoadBalancers] = []
+        self._balancers: list[LabLoadBalancers] = []
         self._operators: dict[str, Operator] = {}
         self._flapping: dict[tuple[str, str], asyncio.Task[None]] = {}
         for one in config["clusters"]:
@@ -46,7 +46,7 @@ class Region:
             if not Ledger(Path(one["ledger"])).restore(store):
                 create_objects(store, one, config["workloads"])
             kubelets = Kubelets(store=store, ready_s=float(config["ready_s"]))
-            access = Access({config["token"]: ("failover-lab", EVERYTHING)})
+            access = TokenTable({config["token"]: ("failover-lab", EVERYTHING)})
             server = ApiServer(store, access, kubelets, host="127.0.0.1", port=one["api_port"], tls=tls)
             self.servers[one["name"]] = server
             if one["name"] in config.get("members", ()):
@@ -57,7 +57,7 @@ class Region:
                 )
             endpoint = Endpoint(one["address"], one["endpoint_port"], tls)
             self.endpoints[one["name"]] = endpoint
-            self._balancers.append(LoadBalancers(store, endpoint, number=one["api_port"]))
+            self._balancers.append(LabLoadBalancers(store, endpoint, number=one["api_port"]))
 
     async def start(self) -> None:
         """Start everything in it."""
@@ -160,8 +160,8 @@ def create_objects(store: ObjectStore, one: dict[str, Any], workloads: list[dict
 
 
 async def serve(config: dict[str, Any], control: Path) -> None:
-    """Serve until killed. Each line on the control socket is a request for `Region.handle_request`."""
-    region = Region(config)
+    """Serve until killed. Each line on the control socket is a request for `LabRegion.handle_request`."""
+    region = LabRegion(config)
     await region.start()
     await listen(control, region.handle_request)
     sys.stdout.write("ready\n")

@@ -94,7 +94,7 @@ def expected_workloads(lab: LabProcesses) -> dict[str, int]:
 
 
 @dataclass(slots=True)
-class Watch:
+class AnswerWatch:
     """Queries the name servers all the time, in a thread, and records answers that must never occur (I13)."""
 
     lab: LabProcesses

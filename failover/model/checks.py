@@ -7,7 +7,7 @@ BY_HTTPS = "; by HTTPS, "
 """In the detail of a check by plain HTTP: what follows says why HTTPS was not used."""
 
 
-class Service(StrEnum):
+class ServiceState(StrEnum):
     """Whether clients are served. `serving` and `failing` need evidence; everything else is `unverified`."""
 
     SERVING = "serving"
@@ -45,13 +45,13 @@ class Certificate(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class CheckFinding:
     """The state of one application in one cluster by its checks, with the reason.
 
     Of a failure: `since_mono` is its first failed request, and `lasting` says that it has gone on for a minute.
     """
 
-    state: Service
+    state: ServiceState
     sentence: str
     since_mono: float | None = None
     lasting: bool = False

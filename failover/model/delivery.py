@@ -16,7 +16,7 @@ class Tool(StrEnum):
     HELM = "helm"
 
 
-class Evidence(StrEnum):
+class Certainty(StrEnum):
     """How well an object shows that the tool's manifest names the number."""
 
     NAMED = "named"
@@ -32,4 +32,4 @@ class Delivery:
 
     tool: Tool
     source: str
-    evidence: Evidence
+    evidence: Certainty

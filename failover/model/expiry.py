@@ -8,17 +8,17 @@ WARNS_IN_LAST, PAGES_IN_LAST = 1 / 4, 1 / 10
 """Shares of its life, for a short-lived one."""
 
 
-class Ending(IntEnum):
+class ExpiryStage(IntEnum):
     FAR = 0
     WARNS = 1
     PAGES = 2
 
 
-def ending(left: timedelta, life: timedelta = timedelta.max) -> Ending:
+def ending(left: timedelta, life: timedelta = timedelta.max) -> ExpiryStage:
     """For example, one that lasts 90 days warns 22.5 days before its end, and pages 9 days before."""
     if left <= min(PAGES_BEFORE, life * PAGES_IN_LAST):
-        return Ending.PAGES
-    return Ending.WARNS if left <= min(WARNS_BEFORE, life * WARNS_IN_LAST) else Ending.FAR
+        return ExpiryStage.PAGES
+    return ExpiryStage.WARNS if left <= min(WARNS_BEFORE, life * WARNS_IN_LAST) else ExpiryStage.FAR
 
 
 def expiry(until: str, today: date) -> tuple[str, ...]:

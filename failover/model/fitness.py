@@ -10,7 +10,7 @@ DATABASE = "database"
 PROOF = "proof"
 """The kind of lack of a controller that does not finish its checks."""
 
-Target = tuple[str, str]
+UsedTarget = tuple[str, str]
 """A kind, and a name."""
 
 
@@ -29,7 +29,7 @@ class Lack:
     pages: bool = later(False)
 
     @property
-    def target(self) -> Target:
+    def target(self) -> UsedTarget:
         return (self.kind, self.name)
 
 

@@ -35,14 +35,14 @@ class Notifier:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
-class Endpoint:
+class NotifierEndpoint:
     """The address and the secret of a notifier, as its files have them. Neither may be shown."""
 
     url: str
     secret: str = ""
 
 
-class Event(StrEnum):
+class MessageEvent(StrEnum):
     """The purpose of a message."""
 
     FIRING = "firing"
@@ -59,7 +59,7 @@ class Message:
     """
 
     key: str
-    event: Event
+    event: MessageEvent
     fleet: str
     code: str
     severity: str

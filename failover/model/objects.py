@@ -467,7 +467,7 @@ class ClusterObjects:
     removal: RemovalFacts = field(default_factory=RemovalFacts)
 
 
-class Standing(StrEnum):
+class ObjectStanding(StrEnum):
     """What an object is in a cluster."""
 
     MISSING = "missing"

@@ -9,7 +9,7 @@ from failover.model.checks import Answer, Certificate
 from failover.model.codec import digest, later
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.kept_connections import KeptCount
-from failover.model.zones import NameServer
+from failover.model.zones import ZoneServer
 
 
 class Signal(StrEnum):
@@ -68,7 +68,7 @@ class Outcome(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class ClusterAddresses:
     """The addresses and host names at which clients reach a cluster."""
 
     cluster: ClusterName
@@ -80,8 +80,8 @@ class ByName:
     """Makes a probe a request by name. `name`: as the policy has it. `resolvers`: none means the system's."""
 
     name: str
-    resolvers: tuple[NameServer, ...] = ()
-    places: tuple[Place, ...] = ()
+    resolvers: tuple[ZoneServer, ...] = ()
+    places: tuple[ClusterAddresses, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,7 +27,7 @@ def in_parts(changes: Changes, able: ZoneCapabilities, apex: str) -> tuple[Chang
     Weights and TTLs change with the removals; a new value starts with its final weight. If a name's old and new
     values together exceed the provider's limit, it changes at once, in one atomic change.
     """
-    room = _Room(able, apex)
+    room = _BatchLimits(able, apex)
     if len(changes) < 2 or len(list(room.portions(changes))) == 1:
         return (changes,)
     adding = [(change, _union(change, able)) for change in changes]
@@ -46,7 +46,7 @@ def in_parts(changes: Changes, able: ZoneCapabilities, apex: str) -> tuple[Chang
 
 
 @dataclass(frozen=True, slots=True)
-class _Room:
+class _BatchLimits:
     """Limits of one atomic change: number of names and of bytes."""
 
     able: ZoneCapabilities

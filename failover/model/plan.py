@@ -9,7 +9,7 @@ from failover.model.assumption import Assumption
 from failover.model.codec import canonical_json, digest, later
 from failover.model.database_steps import DatabaseMove
 from failover.model.ids import ApplicationName, ClusterName, Domain, RunId, StepId, ZoneName
-from failover.model.objects import ObjectAction, ObjectRef, Readiness, Standing
+from failover.model.objects import ObjectAction, ObjectRef, ObjectStanding, Readiness
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet
@@ -145,7 +145,7 @@ class ObjectRow:
 
     cluster: ClusterName
     object: ObjectRef
-    standing: Standing
+    standing: ObjectStanding
     applied: bool = False
     digest: str = ""
     detail: str = ""

@@ -65,7 +65,7 @@ class Prober(Protocol):
     async def probe(self, definition: ProbeDefinition) -> ProbeResult: ...
 
 
-class Proofs(Protocol):
+class InventoryFreshness(Protocol):
     async def wait_for_proof(self, after_mono: float) -> None:
         """Until the next inventory is due: there is a later proof of freshness, a fault, or that proof is overdue."""
         ...
@@ -81,7 +81,7 @@ class Followable(Protocol):
         interval_s: float,
         tell: Callable[[str], None],
         report: Callable[[Exception], None],
-    ) -> Proofs:
+    ) -> InventoryFreshness:
         """`tell`: gets a sentence about changes that a watch has lost. `report`: gets defects."""
         ...
 
@@ -381,7 +381,7 @@ class Store(Protocol):
 
 
 @runtime_checkable
-class Replica(Protocol):
+class ReplicatedStore(Protocol):
     """The further operations of a store on several machines. Reads come from this machine's copy, so they need no quorum."""
 
     @property

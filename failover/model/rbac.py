@@ -28,7 +28,7 @@ class MissingRights(RightProblem):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rule:
+class RbacRule:
     """One rule of a role: about resources, or about paths. Without `names` it holds for every object."""
 
     verbs: tuple[str, ...]
@@ -75,13 +75,13 @@ _KEYS = {
 }
 
 
-def rules_of(documents: object) -> tuple[Rule, ...]:
+def rules_of(documents: object) -> tuple[RbacRule, ...]:
     """The valid ones among the `rules` of a role. The API server refuses the others when that role is tried."""
     found = []
     for item in documents if isinstance(documents, list) else ():
         lists = {name: item.get(key) or [] for name, key in _KEYS.items()} if isinstance(item, dict) else {}
         if lists and all(map(_is_words, lists.values())):
-            found.append(Rule(**{name: tuple(word or "" for word in one) for name, one in lists.items()}))
+            found.append(RbacRule(**{name: tuple(word or "" for word in one) for name, one in lists.items()}))
     return tuple(rule for rule in found if _is_valid(rule))
 
 
@@ -90,21 +90,21 @@ def _is_words(value: object) -> bool:
     return isinstance(value, list) and all(word is None or isinstance(word, str) for word in value)
 
 
-def _is_valid(rule: Rule) -> bool:
+def _is_valid(rule: RbacRule) -> bool:
     if rule.paths:
         return bool(rule.verbs) and not (rule.groups or rule.resources or rule.names)
     return bool(rule.verbs and rule.groups and rule.resources)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Delegation:
+class DelegatedRules:
     """The rules that one role or binding of the manifests makes its writer hold, in the object's namespace.
 
     `instead`: the right to `escalate` or `bind` that would do as well. `opaque`: the rules cannot be known, so `rules` is that right.
     """
 
     source: ObjectRef
-    rules: tuple[Rule, ...]
+    rules: tuple[RbacRule, ...]
     instead: Right
     opaque: bool = False
 
@@ -114,7 +114,7 @@ def is_role_or_binding(ref: ObjectRef) -> bool:
     return ref.group == GROUP and ref.kind in (*ROLES, *BINDINGS)
 
 
-def delegations(objects: Iterable[Manifest]) -> list[Delegation]:
+def delegations(objects: Iterable[Manifest]) -> list[DelegatedRules]:
     """One delegation for each role and binding among an application's objects."""
     bodies = [(item.ref, json.loads(item.body or "{}")) for item in objects if is_role_or_binding(item.ref)]
     roles = [_of_role(ref, body) for ref, body in bodies if ref.kind in ROLES]
@@ -123,26 +123,26 @@ def delegations(objects: Iterable[Manifest]) -> list[Delegation]:
     return [*roles, *(one for one in bindings if one is not None)]
 
 
-def handed_on(applications: Iterable[Iterable[Manifest]]) -> dict[str, list[Rule]]:
+def handed_on(applications: Iterable[Iterable[Manifest]]) -> dict[str, list[RbacRule]]:
     """The rules that the roles and bindings of applications make failover hold, by namespace; "" for the whole cluster."""
-    found: dict[str, dict[Rule, None]] = {}
+    found: dict[str, dict[RbacRule, None]] = {}
     for one in (one for each in applications for one in delegations(each)):
         if one.rules and (one.opaque or one.source.kind in ROLES):
             found.setdefault(one.source.namespace, {}).update(dict.fromkeys(one.rules))
     return {namespace: list(rules) for namespace, rules in found.items()}
 
 
-def _of_role(ref: ObjectRef, body: dict[str, Any]) -> Delegation:
+def _of_role(ref: ObjectRef, body: dict[str, Any]) -> DelegatedRules:
     escalate = ("escalate", GROUP, f"{ref.kind.lower()}s", "", ref.namespace, ref.name)
     if ref.kind == "ClusterRole" and body.get("aggregationRule"):
         return _opaque(ref, escalate)
     rules = tuple(rule for rule in rules_of(body.get("rules")) if not (rule.paths and ref.namespace))
-    return Delegation(source=ref, rules=rules, instead=escalate)
+    return DelegatedRules(source=ref, rules=rules, instead=escalate)
 
 
 def _of_binding(
-    ref: ObjectRef, body: dict[str, Any], known: dict[ObjectRef, tuple[Rule, ...]]
-) -> Delegation | None:
+    ref: ObjectRef, body: dict[str, Any], known: dict[ObjectRef, tuple[RbacRule, ...]]
+) -> DelegatedRules | None:
     """None for a binding that names no role."""
     target = body.get("roleRef")
     if not isinstance(target, dict) or target.get("kind") not in ROLES or not target.get("name"):
@@ -153,13 +153,13 @@ def _of_binding(
     if role not in known:
         return _opaque(ref, bind)
     rules = tuple(rule for rule in known[role] if not (rule.paths and ref.namespace))
-    return Delegation(source=ref, rules=rules, instead=bind)
+    return DelegatedRules(source=ref, rules=rules, instead=bind)
 
 
-def _opaque(ref: ObjectRef, right: Right) -> Delegation:
+def _opaque(ref: ObjectRef, right: Right) -> DelegatedRules:
     verb, group, resource, _, _, name = right
-    rule = Rule(verbs=(verb,), groups=(group,), resources=(resource,), names=(name,))
-    return Delegation(source=ref, rules=(rule,), instead=right, opaque=True)
+    rule = RbacRule(verbs=(verb,), groups=(group,), resources=(resource,), names=(name,))
+    return DelegatedRules(source=ref, rules=(rule,), instead=right, opaque=True)
 
 
 # -- rights that amount to cluster-admin ---------------------------------------------------------------------------------
@@ -208,7 +208,7 @@ def admin_warnings(objects: Iterable[Manifest]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def _power(one: Delegation) -> str:
+def _power(one: DelegatedRules) -> str:
     """The widest thing that a delegation allows; "" if it is harmless, or if its role tells."""
     verb, *_, name = one.instead
     where = f" in namespace {one.source.namespace}" if one.source.namespace else ""

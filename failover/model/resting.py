@@ -9,7 +9,7 @@ from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.policy import WorkloadRef
 from failover.model.replica_owner import LastWrite
 
-Place = tuple[ClusterName, WorkloadRef]
+WorkloadAt = tuple[ClusterName, WorkloadRef]
 UNDIVIDED = "undivided"
 """In place of a placement's digest: the resting replicas follow from the total in the manifests."""
 OUTSIDE = "outside"
@@ -109,4 +109,4 @@ class SpareReplicas:
         return self.after - self.before
 
 
-Spares = Mapping[Place, SpareReplicas]
+Spares = Mapping[WorkloadAt, SpareReplicas]

@@ -17,7 +17,7 @@ class Publish(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NameServer:
+class ZoneServer:
     """One authoritative address. Updates go to the zone's `primary`; every one is read back."""
 
     address: str
@@ -52,8 +52,8 @@ class Zone:
     name: ZoneName
     apex: str
     provider: str = "rfc2136"
-    primary: NameServer | None = None
-    authoritative: tuple[NameServer, ...]
+    primary: ZoneServer | None = None
+    authoritative: tuple[ZoneServer, ...]
     tsig_key_file: str = ""
     adopt: bool = True
     timeout_s: float = 3.0
@@ -63,7 +63,7 @@ class Zone:
     profile: str = later("")
     endpoint: str = later("")
     requests_per_s: float = later(0.0)
-    resolvers: tuple[NameServer, ...] = later(())
+    resolvers: tuple[ZoneServer, ...] = later(())
     repair: bool = later(False)
     prepare: bool = later(False)
     credentials_expire: str = later("")

@@ -3,7 +3,7 @@
 from typing import Any
 
 from failover.model.errors import LocalFault, Unavailable
-from failover.model.notifier import Event, Message
+from failover.model.notifier import Message, MessageEvent
 from failover.paging.messages import headline, plain_text
 from failover.paging.requests import defused
 
@@ -30,7 +30,7 @@ def send_by_apprise(url: str, message: Message) -> None:
         title=defused(headline(message)),
         body=body,
         body_format="text",
-        notify_type="success" if message.event is Event.RESOLVED else kind,
+        notify_type="success" if message.event is MessageEvent.RESOLVED else kind,
     )
     if not accepted:
         raise Unavailable("apprise could not deliver the message; its own command line, with -vv, tells why")

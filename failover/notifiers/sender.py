@@ -15,10 +15,10 @@ import aiohttp
 from aiohttp.abc import AbstractResolver, ResolveResult
 
 from failover.model.errors import LocalFault, OutcomeUnknown, Unavailable
-from failover.model.notifier import Endpoint, Message, Notifier, NotifierType
+from failover.model.notifier import Message, Notifier, NotifierEndpoint, NotifierType
 from failover.model.ports import Clock
 from failover.notifiers.by_apprise import open_service, send_by_apprise
-from failover.paging.requests import REQUESTS, Answer, Request, require_accepted
+from failover.paging.requests import REQUESTS, PagerRequest, ReceiverAnswer, require_accepted
 from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import read_endpoint
 from failover.supervision import start_thread
@@ -94,7 +94,7 @@ class NetworkSender:
             raise OutcomeUnknown(f"the receiver does not answer within {deadline_s:g} s") from None
         return require_accepted(notifier.type, answer, endpoint, self._clock.now().wall)
 
-    async def _by_apprise(self, notifier: Notifier, endpoint: Endpoint, message: Message) -> None:
+    async def _by_apprise(self, notifier: Notifier, endpoint: NotifierEndpoint, message: Message) -> None:
         """A thread cannot be stopped. While one hangs, no later message may overtake its message."""
         if (last := self._threads.get(notifier.name)) is not None and not last.done():
             raise Unavailable("apprise still waits for the answer to an earlier message")
@@ -107,7 +107,7 @@ def _tls(certificates: str) -> ssl.SSLContext:
     return ssl.create_default_context(cadata=certificates or None)
 
 
-async def _post(request: Request, ca_file: str) -> Answer:
+async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
     """Raises a TargetError in words of our own: those of aiohttp hold the URL."""
     host = urlsplit(request.url).hostname or ""
     tls = (
@@ -124,7 +124,7 @@ async def _post(request: Request, ca_file: str) -> Answer:
             body = b""
             while len(body) < ANSWER_BYTES_MAX and (part := await response.content.read(ANSWER_BYTES_MAX)):
                 body += part
-            return Answer(
+            return ReceiverAnswer(
                 status=response.status, body=body, retry_after=response.headers.get("Retry-After", "")
             )
     except aiohttp.ClientConnectorCertificateError:

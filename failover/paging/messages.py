@@ -4,7 +4,7 @@ import re
 from dataclasses import replace
 from datetime import datetime
 
-from failover.model.notifier import Event, Message, Notifier
+from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Fleet
 from failover.model.text import short_duration
 from failover.paging.outbox import Thread
@@ -23,7 +23,7 @@ def linking(fleet: Fleet, dashboard_url: str) -> Fleet:
 
 
 def message_of(
-    thread: Thread, event: Event, notifier: str, fleet: Fleet, latest: Topic | None = None
+    thread: Thread, event: MessageEvent, notifier: str, fleet: Fleet, latest: Topic | None = None
 ) -> Message:
     """`latest`: the thread's topic as it is now."""
     topic = latest if latest is not None and thread.ended is None else thread.topic
@@ -34,11 +34,11 @@ def message_of(
         over = f"This is over since {clock(thread.ended)}, after {lasted}."
         details = (
             (over,)
-            if event is Event.RESOLVED
+            if event is MessageEvent.RESOLVED
             else (f"{over} The message could not be delivered in time.", *details)
         )
         commands = ("failover status",)
-    if delivery is not None and delivery.instead_of and event is Event.FIRING:
+    if delivery is not None and delivery.instead_of and event is MessageEvent.FIRING:
         details = (*details, f"This comes here because notifier {delivery.instead_of} did not take it.")
     runbook = f"runbooks/{topic.runbook}.md"
     return Message(
@@ -63,7 +63,7 @@ def message_of(
 def heartbeat_of(notifier: Notifier, fleet: Fleet, now: datetime) -> Message:
     return Message(
         key=f"failover/{fleet.name}/heartbeat",
-        event=Event.HEARTBEAT,
+        event=MessageEvent.HEARTBEAT,
         fleet=fleet.name,
         code="heartbeat",
         severity="none",
@@ -95,7 +95,9 @@ def clock(at: datetime) -> str:
 
 def headline(message: Message) -> str:
     """`[production] Region north is DOWN`."""
-    word = "Resolved: " if message.event is Event.RESOLVED else "Already over: " if message.ended else ""
+    word = (
+        "Resolved: " if message.event is MessageEvent.RESOLVED else "Already over: " if message.ended else ""
+    )
     return f"[{message.fleet}] {word}{message.title}"
 
 

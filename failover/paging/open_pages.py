@@ -13,7 +13,7 @@ from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ClusterName
 from failover.model.policy import Fleet
 from failover.model.text import one_line
-from failover.paging.outbox import Delivery, Outbox, Thread, fingerprint, with_finished
+from failover.paging.outbox import Outbox, PageDelivery, Thread, fingerprint, with_finished
 from failover.paging.topics import CALM_MAX_S, INCIDENT, Topic
 from failover.status.condition import Severity
 
@@ -157,9 +157,9 @@ def _thread_of(page: OpenPage, notifiers: Collection[str]) -> Thread:
         after_failback=page.after_failback,
     )
     deliveries = (
-        Delivery(notifier=name, fired=True, adopted=True)
+        PageDelivery(notifier=name, fired=True, adopted=True)
         if name in page.sent_to
-        else Delivery(notifier=name, unsure=True)
+        else PageDelivery(notifier=name, unsure=True)
         for name in sorted({*page.sent_to, *page.unsure_at}.intersection(notifiers))
     )
     return Thread(topic=topic, began=page.began, ended=page.ended, deliveries=tuple(deliveries))

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.model.codec import digest
-from failover.model.notifier import Event, Notifier
+from failover.model.notifier import MessageEvent, Notifier
 from failover.paging.topics import NEWS, Topic
 
 GIVE_UP_AFTER = timedelta(hours=24)
@@ -18,7 +18,7 @@ FINISHED_MAX = 500
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Delivery:
+class PageDelivery:
     """One thread at one notifier. `refused`: why its receiver refused the last message for good. `instead_of`: the notifier
     whose `otherwise` this one is. `unsure`: an attempt broke off, so its page may be open there.
     `adopted`: only the copy in a cluster says that it has fired, and that copy may be outdated.
@@ -40,33 +40,35 @@ class Thread:
     topic: Topic
     began: datetime
     ended: datetime | None = None
-    deliveries: tuple[Delivery, ...] = ()
+    deliveries: tuple[PageDelivery, ...] = ()
     calm_since: datetime | None = None
 
     @property
     def id(self) -> tuple[str, datetime]:
         return (self.topic.key, self.began)
 
-    def at(self, notifier: str) -> Delivery | None:
+    def at(self, notifier: str) -> PageDelivery | None:
         return next((one for one in self.deliveries if one.notifier == notifier), None)
 
-    def with_delivery(self, delivery: Delivery) -> "Thread":
+    def with_delivery(self, delivery: PageDelivery) -> "Thread":
         others = [one for one in self.deliveries if one.notifier != delivery.notifier]
         return replace(self, deliveries=tuple(sorted((*others, delivery), key=lambda one: one.notifier)))
 
-    def owes(self, delivery: Delivery) -> Event | None:
+    def owes(self, delivery: PageDelivery) -> MessageEvent | None:
         """The next message for a notifier. A page that was refused for good is offered again only while the thread is open,
         or may be open at the receiver.
         """
         if not delivery.fired:
             return (
-                None if delivery.refused and self.ended is not None and not delivery.unsure else Event.FIRING
+                None
+                if delivery.refused and self.ended is not None and not delivery.unsure
+                else MessageEvent.FIRING
             )
-        return Event.RESOLVED if self.ended is not None and not delivery.resolved else None
+        return MessageEvent.RESOLVED if self.ended is not None and not delivery.resolved else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trouble:
+class NotifierTrouble:
     """Why the last attempt of a notifier failed. `since`: the first failure in a row."""
 
     notifier: str
@@ -82,7 +84,7 @@ class Outbox:
     """
 
     threads: tuple[Thread, ...] = ()
-    troubles: tuple[Trouble, ...] = ()
+    troubles: tuple[NotifierTrouble, ...] = ()
     finished: tuple[str, ...] = ()
 
     @property
@@ -98,14 +100,14 @@ class Outbox:
             self, threads=_in_order([*(one for one in self.threads if one.id != thread.id), thread])
         )
 
-    def trouble_of(self, notifier: str) -> Trouble | None:
+    def trouble_of(self, notifier: str) -> NotifierTrouble | None:
         return next((one for one in self.troubles if one.notifier == notifier), None)
 
     def with_trouble(self, notifier: str, sentence: str, now: datetime) -> "Outbox":
         """An empty sentence ends the notifier's trouble."""
         before = self.trouble_of(notifier)
         found = (
-            [Trouble(notifier=notifier, sentence=sentence, since=before.since if before else now)]
+            [NotifierTrouble(notifier=notifier, sentence=sentence, since=before.since if before else now)]
             if sentence
             else []
         )
@@ -188,7 +190,7 @@ def advance(
                 wants(notifier, holding.get(thread.topic.key, thread.topic))
                 and thread.at(notifier.name) is None
             ):
-                thread = thread.with_delivery(Delivery(notifier=notifier.name))
+                thread = thread.with_delivery(PageDelivery(notifier=notifier.name))
         if thread.ended is None or (
             any(map(thread.owes, thread.deliveries)) and (not gives_up or now - thread.ended < GIVE_UP_AFTER)
         ):
@@ -202,7 +204,7 @@ def advance(
     )
 
 
-def waiting(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, Event]]:
+def waiting(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, MessageEvent]]:
     """The messages that a notifier may get now.
 
     A thread waits for earlier ones of its key, because their resolution would end it. A resolution that was refused gives way.
@@ -218,14 +220,20 @@ def waiting(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, Event]]:
             yield thread, event
 
 
-def after_attempt(outbox: Outbox, sent: Thread, notifier: str, event: Event, *, refused: str = "") -> Outbox:
+def after_attempt(
+    outbox: Outbox, sent: Thread, notifier: str, event: MessageEvent, *, refused: str = ""
+) -> Outbox:
     """The outbox once a receiver has accepted a message, or `refused` it for good."""
     thread = outbox.find(sent)
-    before = thread.at(notifier) or Delivery(notifier=notifier)
+    before = thread.at(notifier) or PageDelivery(notifier=notifier)
     if refused:
-        after = replace(before, refused=refused) if before.fired == (event is Event.RESOLVED) else before
+        after = (
+            replace(before, refused=refused) if before.fired == (event is MessageEvent.RESOLVED) else before
+        )
     else:
-        after = replace(before, fired=True, resolved=event is Event.RESOLVED, refused="", adopted=False)
+        after = replace(
+            before, fired=True, resolved=event is MessageEvent.RESOLVED, refused="", adopted=False
+        )
     return outbox.with_thread(thread.with_delivery(after))
 
 
@@ -245,7 +253,7 @@ def passed_on(outbox: Outbox, notifier: Notifier, only: Thread | None = None) ->
         own = thread.at(notifier.name)
         chosen = (only is None or only.id == thread.id) and thread.topic.code not in NEWS
         if chosen and own is not None and not own.fired and thread.at(notifier.otherwise) is None:
-            further = Delivery(notifier=notifier.otherwise, instead_of=notifier.name)
+            further = PageDelivery(notifier=notifier.otherwise, instead_of=notifier.name)
             outbox = outbox.with_thread(thread.with_delivery(further))
     return outbox
 

@@ -14,7 +14,7 @@ from urllib.parse import unquote, urlsplit
 
 from failover.model.codec import to_plain
 from failover.model.errors import OutcomeUnknown, Rejected, Throttled, Unavailable
-from failover.model.notifier import Endpoint, Event, Message, NotifierType
+from failover.model.notifier import Message, MessageEvent, NotifierEndpoint, NotifierType
 from failover.model.text import one_line, some
 from failover.paging.messages import headline, plain_text, sentences
 from failover.policy.endpoints import signing_key
@@ -30,7 +30,7 @@ LEAK_CHARS_MIN = 8
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
-class Request:
+class PagerRequest:
     """A POST of JSON. It holds secrets."""
 
     url: str
@@ -39,7 +39,7 @@ class Request:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answer:
+class ReceiverAnswer:
     status: int
     body: bytes = b""
     retry_after: str = ""
@@ -53,13 +53,13 @@ def _is_url(text: str) -> bool:
     return text.startswith(("http://", "https://"))
 
 
-def pagerduty(message: Message, endpoint: Endpoint, now: datetime) -> Request:
+def pagerduty(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
     """Events API v2."""
     key = message.key
     if len(key.encode()) > PAGERDUTY_KEY_MAX:
         key = f"{key.encode()[:200].decode(errors='ignore')}/{hashlib.sha256(key.encode()).hexdigest()[:32]}"
     body: dict[str, Any] = {"routing_key": endpoint.secret, "dedup_key": key, "event_action": "resolve"}
-    if message.event is Event.FIRING:
+    if message.event is MessageEvent.FIRING:
         links = (("Live page", message.link), ("Runbook", message.runbook))
         body |= {
             "event_action": "trigger",
@@ -81,7 +81,7 @@ def pagerduty(message: Message, endpoint: Endpoint, now: datetime) -> Request:
                 },
             },
         }
-    return Request(url=endpoint.url, body=_json(body))
+    return PagerRequest(url=endpoint.url, body=_json(body))
 
 
 def defused(text: str) -> str:
@@ -95,7 +95,7 @@ def _for_slack(text: str, longest: int) -> str:
     return escaped if len(escaped) <= longest else re.sub(r"&\w*$", "", escaped[: longest - 1]) + "…"
 
 
-def slack(message: Message, endpoint: Endpoint, now: datetime) -> Request:
+def slack(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
     """An incoming webhook. Only the two links of the policy are markup; everything else is `plain_text`."""
 
     def block(kind: str, text: str, longest: int = SLACK_SECTION_MAX) -> dict[str, Any]:
@@ -122,15 +122,15 @@ def slack(message: Message, endpoint: Endpoint, now: datetime) -> Request:
         "blocks": blocks,
         **dict.fromkeys(("mrkdwn", "unfurl_links", "unfurl_media"), False),
     }
-    return Request(url=endpoint.url, body=_json(body))
+    return PagerRequest(url=endpoint.url, body=_json(body))
 
 
-def alertmanager(message: Message, endpoint: Endpoint, now: datetime) -> Request:
+def alertmanager(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
     """API v2. The labels identify the alert, so they stay the same for all messages of a key."""
-    resolved = message.event is Event.RESOLVED
+    resolved = message.event is MessageEvent.RESOLVED
     ends = min(now, message.ended or now) if resolved else now + timedelta(seconds=message.valid_s)
     labels = {
-        "alertname": "FailoverHeartbeat" if message.event is Event.HEARTBEAT else "Failover",
+        "alertname": "FailoverHeartbeat" if message.event is MessageEvent.HEARTBEAT else "Failover",
         "fleet": message.fleet,
         "severity": message.severity,
         "code": message.code,
@@ -153,7 +153,7 @@ def alertmanager(message: Message, endpoint: Endpoint, now: datetime) -> Request
     parts = urlsplit(endpoint.url)
     url = parts._replace(path=parts.path.rstrip("/").removesuffix(ALERTS_PATH) + ALERTS_PATH).geturl()
     headers = {"Authorization": f"Bearer {endpoint.secret}"} if endpoint.secret else {}
-    return Request(url=url, body=_json([alert]), headers=headers)
+    return PagerRequest(url=url, body=_json([alert]), headers=headers)
 
 
 def signature(secret: str, message_id: str, timestamp: int, body: bytes) -> str:
@@ -162,20 +162,20 @@ def signature(secret: str, message_id: str, timestamp: int, body: bytes) -> str:
     return f"v1,{base64.b64encode(signed).decode()}"
 
 
-def webhook(message: Message, endpoint: Endpoint, now: datetime) -> Request:
+def webhook(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
     """Standard Webhooks. Each attempt of a message has the same `webhook-id`."""
     data = {key: value for key, value in to_plain(message).items() if key != "valid_s"}
-    at = message.ended if message.event is Event.RESOLVED else message.began
+    at = message.ended if message.event is MessageEvent.RESOLVED else message.began
     body = _json({"type": f"failover.{message.event}", "timestamp": to_plain(at), "data": data})
     name = f"{message.key} {message.began.isoformat()} {message.event}"
     message_id, timestamp = f"msg_{hashlib.sha256(name.encode()).hexdigest()[:32]}", int(now.timestamp())
     headers = {"webhook-id": message_id, "webhook-timestamp": str(timestamp)}
     if endpoint.secret:
         headers["webhook-signature"] = signature(endpoint.secret, message_id, timestamp, body)
-    return Request(url=endpoint.url, body=body, headers=headers)
+    return PagerRequest(url=endpoint.url, body=body, headers=headers)
 
 
-REQUESTS: Mapping[NotifierType, Callable[[Message, Endpoint, datetime], Request]] = {
+REQUESTS: Mapping[NotifierType, Callable[[Message, NotifierEndpoint, datetime], PagerRequest]] = {
     NotifierType.PAGERDUTY: pagerduty,
     NotifierType.SLACK: slack,
     NotifierType.ALERTMANAGER: alertmanager,
@@ -183,7 +183,9 @@ REQUESTS: Mapping[NotifierType, Callable[[Message, Endpoint, datetime], Request]
 }
 
 
-def require_accepted(kind: NotifierType, answer: Answer, endpoint: Endpoint, now: datetime) -> None:
+def require_accepted(
+    kind: NotifierType, answer: ReceiverAnswer, endpoint: NotifierEndpoint, now: datetime
+) -> None:
     """Raises a TargetError unless the answer says that the receiver has the message."""
     status, said = answer.status, f"HTTP {answer.status}{_quoted(answer.body, endpoint)}"
     if 200 <= status < 300:
@@ -201,7 +203,7 @@ def require_accepted(kind: NotifierType, answer: Answer, endpoint: Endpoint, now
         raise Unavailable(f"the receiver fails ({said})")
 
 
-def _confirms(kind: NotifierType, answer: Answer) -> bool:
+def _confirms(kind: NotifierType, answer: ReceiverAnswer) -> bool:
     """A proxy's login page has status 200 too."""
     text = answer.body.strip()
     try:
@@ -225,7 +227,7 @@ def _wait_s(header: str, now: datetime) -> float | None:
     return float(min(max(0, seconds), RETRY_AFTER_MAX_S))
 
 
-def _quoted(body: bytes, endpoint: Endpoint) -> str:
+def _quoted(body: bytes, endpoint: NotifierEndpoint) -> str:
     """The beginning of an answer, unless it is a page or repeats a part of the secret or of the address."""
     text = one_line(body.decode(errors="replace").strip(), QUOTED_MAX)
     parts = urlsplit(endpoint.url)

@@ -12,7 +12,7 @@ from failover.model.text import capitalised, one_line, some
 from failover.model.timing import Timing
 from failover.model.verdict import Vote
 from failover.status.condition import Condition, Severity, Shown
-from failover.status.document import Run, Status
+from failover.status.document import RunRow, Status
 from failover.status.offers import offers_for
 from failover.status.outages import NO_RUN_YET, OPEN, domains_of, reachable, verdict_shown
 from failover.status.scopes import Scope, Scopes
@@ -277,7 +277,7 @@ def awaiting_verdict(status: Status, opened: Iterable[Topic], timing: Timing) ->
     return {one.key for one in opened if one.code == INCIDENT and one.regions[0] in regions}
 
 
-def _last_failback(status: Status, region: str) -> Run | None:
+def _last_failback(status: Status, region: str) -> RunRow | None:
     domains = {name for one in status["clusters"] if one["region"] == region for name in domains_of(one)}
     done = (
         run for run in reversed(status["runs"]) if (run["run_kind"], run["state"]) == ("failback", "done")

@@ -11,8 +11,8 @@ from failover.model.ids import ClusterName
 from failover.model.objects import (
     ClusterObjects,
     ObjectAction,
+    ObjectStanding,
     Release,
-    Standing,
     object_of,
 )
 from failover.model.plan import ApplicationPlan, ObjectRow, Placement
@@ -22,9 +22,9 @@ from failover.model.steps import ObjectStep, Step, WaitReadyStep
 from failover.model.text import counted, some
 from failover.planner.division import Division, divide, notes_of
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.names import Outlook, duties_of
+from failover.planner.intended.names import AfterPlan, duties_of
 from failover.planner.intended.versions import with_newer_version
-from failover.planner.losses import Targets
+from failover.planner.losses import Eligibility
 from failover.planner.objects.cluster_work import wait_until_served, work_in_cluster
 from failover.planner.objects.holds import Holds, held_back, is_named, with_servers_down
 from failover.planner.objects.jobs import once_jobs, without_writer
@@ -52,11 +52,11 @@ from failover.planner.steps.builder import ApplicationSteps, Builder, ids
 from failover.planner.together.groups import groups_of
 
 Readings = Mapping[ClusterName, ClusterObjects]
-Work = Mapping[ClusterName, Sequence[ObjectWork]]
+WorkByCluster = Mapping[ClusterName, Sequence[ObjectWork]]
 
 
 def plan_deploy(
-    fleet: FleetView, applications: Sequence[Application], free: FreeCapacity, targets: Targets
+    fleet: FleetView, applications: Sequence[Application], free: FreeCapacity, targets: Eligibility
 ) -> list[ApplicationSteps]:
     """One part for each application. New replicas of all of them are placed together, because they share the room."""
     releases = {release.application: release for release in fleet.snapshot.releases}
@@ -188,7 +188,7 @@ def _names(
         for name in reached
         if name in rolling or (name, application.name) in fleet.snapshot.other_versions
     ]
-    duties = duties_of(fleet, application, Outlook(replicas=after, renewed=renewed))
+    duties = duties_of(fleet, application, AfterPlan(replicas=after, renewed=renewed))
     emptied = {
         name for item in divisions for name, count in item.after.items() if item.before[name] and not count
     }
@@ -202,7 +202,7 @@ def _steps(
     release: Release,
     readings: Readings,
     divisions: Sequence[Division],
-    work: Work,
+    work: WorkByCluster,
     holds: Holds,
     names: Ramp,
 ) -> tuple[tuple[Step, ...], list[str]]:
@@ -284,12 +284,12 @@ def _of_replacements(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[st
     """Warns of the interruption, and names each `--replace` that replaces nothing."""
     if not fleet.request.replace:
         return
-    replaced = {row.object for row in rows if row.applied and row.standing is Standing.REFUSED}
+    replaced = {row.object for row in rows if row.applied and row.standing is ObjectStanding.REFUSED}
     if pods := sorted(str(ref) for ref in replaced if ref.workload or ref.kind == "DaemonSet"):
         yield f"{some(pods)}: each cluster in turn has no such pod from the deletion until the new ones are ready"
     for name in fleet.request.replace:
         named = [row for row in rows if is_named(row.object, [name])]
-        if named and not any(row.standing is Standing.REFUSED for row in named):
+        if named and not any(row.standing is ObjectStanding.REFUSED for row in named):
             yield f"`--replace {name}` is not needed: no immutable field of it changes"
 
 
@@ -323,7 +323,7 @@ def _has_a_version(application: Application, reading: ClusterObjects, work: Sequ
 
 
 def _owed(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
-    owed = [str(row.object) for row in rows if row.standing is Standing.OWED]
+    owed = [str(row.object) for row in rows if row.standing is ObjectStanding.OWED]
     if not owed:
         return []
     if reading.taken_mono is not None:
@@ -337,7 +337,7 @@ def _owed(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
 
 
 def _ordered(
-    work: Work, served: Mapping[ClusterName, WaitReadyStep | None]
+    work: WorkByCluster, served: Mapping[ClusterName, WaitReadyStep | None]
 ) -> dict[ClusterName, ClusterSteps]:
     """The steps of each cluster. A hook that runs once in the fleet, such as a migration, comes before those of all clusters."""
     found = {name: in_order(items, served=served.get(name)) for name, items in work.items() if leads(items)}

@@ -12,7 +12,7 @@ from failover.model.text import some
 from failover.planner.drained import drained_without
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
-from failover.planner.losses import Loss, PlacementRequest, Targets, candidates, is_single_writer
+from failover.planner.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.needs import clients_in, need_of
 from failover.planner.objects.residents import companions, is_resident
 from failover.planner.placement.adapter import JointPlacement
@@ -88,7 +88,7 @@ def divide(
     fleet: FleetView,
     releases: Mapping[ApplicationName, tuple[Application, Release]],
     free: FreeCapacity,
-    targets: Targets,
+    targets: Eligibility,
     held: Mapping[ApplicationName, Collection[ClusterName]],
 ) -> dict[ApplicationName, list[Division]]:
     """The divisions of all workloads. New replicas of all applications are placed together, because they share the room.
@@ -262,7 +262,7 @@ def _may_change(fleet: FleetView, cluster: ClusterName) -> bool:
 
 
 def _case(
-    fleet: FleetView, application: Application, item: Division, group: Group | None, targets: Targets
+    fleet: FleetView, application: Application, item: Division, group: Group | None, targets: Eligibility
 ) -> PlacementRequest:
     workload, kept = item.workload, sum(item.after.values())
     more = max(0, (item.written or 0) - kept)

@@ -5,7 +5,9 @@ from dataclasses import replace
 from failover.model.policy import Application, OnShortage
 
 
-def only_if_carried(application: Application, *, lost: int, demand: int, failing_percent: int) -> Application:
+def with_floor_for_partial_outage(
+    application: Application, *, lost: int, demand: int, failing_percent: int
+) -> Application:
     """The application with the rules that hold for such a move; unchanged for clusters that are down.
 
     Fewer replicas may be missing elsewhere than requests fail now, and nothing moves before, whatever `floor` and `onShortage` say.

@@ -17,7 +17,7 @@ from failover.planner.stuck import Stuck, replicas_in, sentences, stuck_in
 from failover.planner.targets import broken_there, failing_clusters, last_resorts, preference
 from failover.planner.volumes import stays_with_its_data
 
-Targets = dict[ClusterName, Refusal | None]
+Eligibility = dict[ClusterName, Refusal | None]
 
 GROUPS = 10
 """Groups that a policy may have. Less healthy clusters, and standbys of a DNS name, come after all groups of the others."""
@@ -118,7 +118,7 @@ def asked_by(workload: Workload, state: WorkloadState) -> Resources:
 
 
 def placement_requests(
-    fleet: FleetView, application: Application, targets: Targets
+    fleet: FleetView, application: Application, targets: Eligibility
 ) -> tuple[PlacementRequest, ...]:
     """One case for each workload of an application."""
     without_traffic = _left_for_good(fleet, application, targets)
@@ -127,7 +127,9 @@ def placement_requests(
     )
 
 
-def _left_for_good(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:
+def _left_for_good(
+    fleet: FleetView, application: Application, targets: Eligibility
+) -> frozenset[ClusterName]:
     """Clusters that a run has moved away from, that have no clients, and that cannot get any or fail the check."""
     failing = failing_clusters(fleet, application) if FAILING_CHECK not in fleet.request.overrides else {}
     moved = {
@@ -145,7 +147,7 @@ def _case(
     fleet: FleetView,
     application: Application,
     workload: Workload,
-    targets: Targets,
+    targets: Eligibility,
     without_traffic: frozenset[ClusterName],
 ) -> PlacementRequest:
     loss = measure_loss(fleet, application, workload, without_traffic)
@@ -253,7 +255,7 @@ def candidates(
     fleet: FleetView,
     application: Application,
     workload: Workload,
-    targets: Targets,
+    targets: Eligibility,
     notes: dict[str, None],
 ) -> dict[ClusterName, tuple[PlacementRule, WorkloadState]]:
     """Clusters of the workload's placement that may take replicas. Adds a note for each that may not."""
@@ -312,7 +314,7 @@ def _was_emptied(
 
 
 def _further_from_clients(
-    fleet: FleetView, application: Application, workload: Workload, targets: Targets
+    fleet: FleetView, application: Application, workload: Workload, targets: Eligibility
 ) -> dict[ClusterName, int]:
     """Replacements go where the clients go: then to standbys and to each reserve in its turn, and last where no name leads.
 

@@ -7,7 +7,7 @@ from fractions import Fraction
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, OnShortage
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import PlacementRequest, Targets
+from failover.planner.losses import Eligibility, PlacementRequest
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic, plan_traffic
@@ -22,7 +22,7 @@ def moved_traffic(
     application: Application,
     cases: tuple[PlacementRequest, ...],
     moves: tuple[Move, ...],
-    targets: Targets,
+    targets: Eligibility,
 ) -> Traffic:
     """The record changes that go with these moves of the application's workloads."""
     carried: dict[ClusterName, list[bool]] = {}

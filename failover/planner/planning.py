@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
-from failover.model.objects import Standing
+from failover.model.objects import ObjectStanding
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
@@ -24,7 +24,7 @@ from failover.planner.explain import totals
 from failover.planner.failback.jointly import plan_returns
 from failover.planner.failing_checks import plan_with_failing_last, unless_check_fails
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.losses import Targets, placement_requests
+from failover.planner.losses import Eligibility, placement_requests
 from failover.planner.missing_workloads import with_missing_workloads
 from failover.planner.objects.creation import create_before_scale
 from failover.planner.objects.removal import plan_removal
@@ -120,7 +120,9 @@ def _deploy(fleet: FleetView, concerned: tuple[Application, ...]) -> list[Applic
 
 def _with_equal_rows(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Marks the objects of others that have the values of the application's manifests."""
-    foreign = {(row.cluster, row.object) for row in part.plan.objects if row.standing is Standing.NOT_OURS}
+    foreign = {
+        (row.cluster, row.object) for row in part.plan.objects if row.standing is ObjectStanding.NOT_OURS
+    }
     if not foreign:
         return part
     equal = foreign & {
@@ -175,7 +177,11 @@ def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[
 
 
 def _place_for_clients(
-    fleet: FleetView, applications: Sequence[Application], cases: Cases, free: FreeCapacity, targets: Targets
+    fleet: FleetView,
+    applications: Sequence[Application],
+    cases: Cases,
+    free: FreeCapacity,
+    targets: Eligibility,
 ) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
     """Places by the policy's weights. If a cluster then has too few replicas for its clients, places again with that minimum."""
 

@@ -20,7 +20,7 @@ from failover.model.text import some
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
 from failover.planner.intended.overload import needed_replicas
-from failover.planner.losses import Loss, PlacementRequest, Targets, asked_by, candidates
+from failover.planner.losses import Eligibility, Loss, PlacementRequest, asked_by, candidates
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.adapter import problem_of
 from failover.planner.placement.engine.problem import Why
@@ -47,7 +47,7 @@ PASSING = frozenset({"not-healthy", "held-down", "application-down"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change:
+class Shift:
     """One workload in one cluster: replicas now and afterwards, and why."""
 
     workload: Workload
@@ -68,7 +68,11 @@ class Change:
 
 
 def plan_rebalance(
-    fleet: FleetView, applications: tuple[Application, ...], free: FreeCapacity, targets: Targets, moves: int
+    fleet: FleetView,
+    applications: tuple[Application, ...],
+    free: FreeCapacity,
+    targets: Eligibility,
+    moves: int,
 ) -> list[ApplicationSteps]:
     """One part for each application: the replicas that move, at most `moves` in all, or why it is left out."""
     refusals = {
@@ -92,7 +96,7 @@ def plan_rebalance(
     return [parts.get(one.name) or _left_out(one, refusals[one.name]) for one in applications]
 
 
-def _on_new_nodes(changes: Iterable[Change], free: FreeCapacity) -> Counter[ClusterName]:
+def _on_new_nodes(changes: Iterable[Shift], free: FreeCapacity) -> Counter[ClusterName]:
     """Takes the room of the added replicas in clusters that grow, and counts those that need new nodes."""
     found: Counter[ClusterName] = Counter()
     for one in changes:
@@ -118,9 +122,9 @@ def _all_changes(
     groups: list[Group],
     opening: Opening,
     free: FreeCapacity,
-    targets: Targets,
+    targets: Eligibility,
     moves: int,
-) -> dict[ApplicationName, tuple[Change, ...]]:
+) -> dict[ApplicationName, tuple[Shift, ...]]:
     """Lets the engine move divided replicas after the opening. Keeps every cluster whole, and a replica behind its probe."""
     group_of = {ref: group for group in groups for ref in group.least}
     opened = opening.applied_to(fleet)
@@ -148,8 +152,8 @@ def _all_changes(
 
 
 def _sparing_short_clusters(
-    fleet: FleetView, case: PlacementRequest, changes: tuple[Change, ...]
-) -> tuple[Change, ...]:
+    fleet: FleetView, case: PlacementRequest, changes: tuple[Shift, ...]
+) -> tuple[Shift, ...]:
     """Takes no replica that a cluster needs for the clients that it keeps. The clusters that would grow most get fewer instead."""
     rows = {one.cluster: one for one in changes if one.workload.ref == case.workload.ref}
     if all(one.more >= 0 for one in rows.values()):
@@ -165,14 +169,14 @@ def _sparing_short_clusters(
     return tuple(rows[one.cluster] if one.workload.ref == case.workload.ref else one for one in changes)
 
 
-def _for_clients(change: Change) -> str:
+def _for_clients(change: Shift) -> str:
     if change.more < 0:
         return f"gives {-change.more}: its share of the clients needs the rest"
     return "each cluster keeps what its share of the clients needs"
 
 
 def _least_for_clients(
-    fleet: FleetView, case: PlacementRequest, rows: Mapping[ClusterName, Change]
+    fleet: FleetView, case: PlacementRequest, rows: Mapping[ClusterName, Shift]
 ) -> dict[ClusterName, int]:
     """The replicas that each cluster keeps, so that `status` does not find it overloaded afterwards.
 
@@ -194,7 +198,7 @@ def _least_for_clients(
     }
 
 
-def _beside_probe(change: Change, after: Replicas) -> Change:
+def _beside_probe(change: Shift, after: Replicas) -> Shift:
     number = after[change.cluster, change.workload.ref]
     if number == change.after:
         return change
@@ -206,8 +210,8 @@ def _group_changes(
     fleet: FleetView,
     group: Group,
     after: Replicas,
-    by_engine: Mapping[tuple[ClusterName, WorkloadRef], Change],
-) -> Iterator[Change]:
+    by_engine: Mapping[tuple[ClusterName, WorkloadRef], Shift],
+) -> Iterator[Shift]:
     """One row for each workload of a group in each cluster; with the engine's reason where the engine decided."""
     for workload in group.workloads:
         for cluster in group.clusters:
@@ -221,7 +225,7 @@ def _group_changes(
                 yield known
                 continue
             reason = "the application's workloads stay together"
-            yield Change(
+            yield Shift(
                 workload=workload,
                 state=state,
                 cluster=cluster,
@@ -284,7 +288,7 @@ def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
     return refusal if holding and not fleet.overridden(refusal) else None
 
 
-def _cases(fleet: FleetView, application: Application, targets: Targets) -> list[PlacementRequest]:
+def _cases(fleet: FleetView, application: Application, targets: Eligibility) -> list[PlacementRequest]:
     """The workloads whose replicas may move one by one."""
     found = []
     for workload in application.workloads:
@@ -303,12 +307,12 @@ def _cases(fleet: FleetView, application: Application, targets: Targets) -> list
 
 
 def _changes(
-    fleet: FleetView, cases: list[PlacementRequest], free: FreeCapacity, targets: Targets, moves: int
-) -> dict[ApplicationName, tuple[Change, ...]]:
+    fleet: FleetView, cases: list[PlacementRequest], free: FreeCapacity, targets: Eligibility, moves: int
+) -> dict[ApplicationName, tuple[Shift, ...]]:
     from failover.planner.placement.engine.solve import solve
 
     solution = solve(problem_of(fleet, cases, free, targets, moves=moves))
-    found: dict[ApplicationName, list[Change]] = {}
+    found: dict[ApplicationName, list[Shift]] = {}
     for case in cases:
         totals = solution.placed(case.key)
         for rule in sorted(case.workload.placement, key=lambda rule: rule.cluster):
@@ -319,7 +323,7 @@ def _changes(
                 fleet, case, rule.cluster, solution.why(case.key, rule.cluster), targets
             )
             found.setdefault(case.application.name, []).append(
-                Change(
+                Shift(
                     workload=case.workload,
                     state=state,
                     cluster=rule.cluster,
@@ -333,7 +337,7 @@ def _changes(
 
 
 def _why(
-    fleet: FleetView, case: PlacementRequest, cluster: ClusterName, why: Why, targets: Targets
+    fleet: FleetView, case: PlacementRequest, cluster: ClusterName, why: Why, targets: Eligibility
 ) -> tuple[str, str, str]:
     """(sentence, rule, what would change it). The planner knows better than the engine why a cluster is no eligible target."""
     refusal = targets.get(cluster) or broken_there(fleet, case.application, cluster)
@@ -349,7 +353,7 @@ def _left_out(application: Application, refusal: Refusal) -> ApplicationSteps:
 
 
 def _part(
-    fleet: FleetView, application: Application, changes: tuple[Change, ...], targets: Targets
+    fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> ApplicationSteps:
     moved = sum(change.more for change in changes if change.more > 0)
     running = sum(change.state.wanted for change in changes)
@@ -376,7 +380,7 @@ def _part(
 
 
 def _passing_trouble(
-    fleet: FleetView, application: Application, changes: tuple[Change, ...], targets: Targets
+    fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> Refusal | None:
     """Refuses to take replicas from a cluster that is unwell for the moment, for example one that is held down after it flapped.
 
@@ -402,7 +406,7 @@ def _passing_trouble(
     return None
 
 
-def _row(change: Change) -> Placement:
+def _row(change: Shift) -> Placement:
     held = change.state.wanted
     word = f"keeps {held}, takes {change.more}" if change.more > 0 else f"keeps {held}"
     reason = placement_reason(word, change.reason)
@@ -419,7 +423,7 @@ def _row(change: Change) -> Placement:
 
 
 def _traffic(
-    fleet: FleetView, application: Application, changes: tuple[Change, ...], targets: Targets
+    fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> Traffic:
     """Clusters left without replicas leave the application's names; clusters that now carry all of its workloads join them."""
     after: dict[ClusterName, list[int]] = {}
@@ -436,7 +440,7 @@ def _traffic(
 
 
 def _steps(
-    fleet: FleetView, application: Application, changes: tuple[Change, ...], traffic: Traffic
+    fleet: FleetView, application: Application, changes: tuple[Shift, ...], traffic: Traffic
 ) -> tuple[Step, ...]:
     build = Builder(application=application.name)
     grow = build.grow(

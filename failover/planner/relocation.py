@@ -10,8 +10,8 @@ from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
 from failover.model.reasons import KEEPS_WRITER, STARTS_EMPTY, Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
-from failover.planner.intermittent import only_if_carried
-from failover.planner.losses import PlacementRequest, Targets
+from failover.planner.intermittent import with_floor_for_partial_outage
+from failover.planner.losses import Eligibility, PlacementRequest
 from failover.planner.moved_traffic import moved_traffic
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.adapter import JointPlacement
@@ -23,7 +23,7 @@ from failover.planner.step_order import StepOrder, running_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.volumes import has_local_data, refusal_for_data, warning_of
 
-Starved = Mapping[WorkloadRef, Mapping[ClusterName, int]]
+LeastReplicas = Mapping[WorkloadRef, Mapping[ClusterName, int]]
 
 
 def plan_relocation(
@@ -31,7 +31,7 @@ def plan_relocation(
     application: Application,
     cases: tuple[PlacementRequest, ...],
     placed: JointPlacement,
-    targets: Targets,
+    targets: Eligibility,
 ) -> ApplicationSteps:
     """Moves one application off the sources. `cases`: its workloads, as placed in `placed`.
 
@@ -42,7 +42,7 @@ def plan_relocation(
     writers = _single_writer_refusal(fleet, application, moves)
     for_data = writers is not None and writers.code == STARTS_EMPTY
     moving = _moving(fleet, moves, writers)
-    application = only_if_carried(
+    application = with_floor_for_partial_outage(
         application,
         lost=sum(move.loss.replicas for move in moving),
         demand=sum(move.loss.demand for move in moving),
@@ -122,7 +122,7 @@ def _moving(fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None) 
 
 def _as_served(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
-) -> tuple[tuple[Move, ...], Starved]:
+) -> tuple[tuple[Move, ...], LeastReplicas]:
     """The moves with only the replicas that clients reach once the names have changed, and the clusters that get too few."""
     if not traffic.changes or traffic.held_back:
         return moves, {}
@@ -147,7 +147,7 @@ def _as_served(
 
 
 def _starving(
-    fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: Starved
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: LeastReplicas
 ) -> Refusal | None:
     """A drain leaves no cluster with less than two thirds of the replicas that its share of the clients needs."""
     for move in moves if not fleet.unplanned else ():
@@ -278,7 +278,7 @@ def _writer_behind_probe(
     return None
 
 
-def _uncounted_clusters(without_traffic: frozenset[ClusterName], targets: Targets) -> str:
+def _uncounted_clusters(without_traffic: frozenset[ClusterName], targets: Eligibility) -> str:
     """Names the clusters whose replicas do not count, and why: an operator may lift a cordon."""
     uncounted = [
         f"{cluster} ({refusal.sentence})"
@@ -296,7 +296,7 @@ def _shortage_refusal(
     fleet: FleetView,
     application: Application,
     moves: tuple[Move, ...],
-    targets: Targets,
+    targets: Eligibility,
     without_traffic: frozenset[ClusterName],
 ) -> Refusal | None:
     """Refuses the move if the remaining clusters cannot carry the demand (I9, I11)."""
@@ -327,7 +327,7 @@ def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Mov
 
 
 def _stranded(
-    fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Targets, uncounted: str
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
 ) -> Refusal | None:
     """No cluster takes any replica of a workload."""
     stranded = [move for move in moves if move.loss.replicas and not move.capacity and _is_known(fleet, move)]
@@ -346,14 +346,14 @@ def _stranded(
     return None
 
 
-def _overridable_target_rules(moves: Iterable[Move], targets: Targets) -> tuple[str, ...]:
+def _overridable_target_rules(moves: Iterable[Move], targets: Eligibility) -> tuple[str, ...]:
     """The rules that keep clusters of these workloads' placement from taking replicas, as far as a person may override them."""
     refusals = (targets.get(rule.cluster) for move in moves for rule in move.workload.placement)
     return tuple(sorted({item.code for item in refusals if item is not None and item.overridable}))
 
 
 def _below_floor(
-    fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Targets, uncounted: str
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
 ) -> Refusal | None:
     short = [move for move in moves if move.below_floor(application.floor)]
     if not short:

@@ -6,7 +6,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.losses import is_single_writer
 from failover.planner.needs import clients_in, need_of
 from failover.planner.steps.builder import ApplicationSteps
-from failover.planner.worse_off import Comparison
+from failover.planner.worse_off import ServedShares
 
 
 def unless_clients_suffer(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
@@ -20,7 +20,7 @@ def unless_clients_suffer(fleet: FleetView, part: ApplicationSteps) -> Applicati
     return part if refusal is None or fleet.overridden(refusal) else refused_part(part, refusal)
 
 
-def _comparison(fleet: FleetView, application: Application, part: ApplicationSteps) -> Comparison:
+def _comparison(fleet: FleetView, application: Application, part: ApplicationSteps) -> ServedShares:
     """The replicas that the plan adds count as ready afterwards, because its run waits for them."""
     workloads = [one for one in application.workloads if not is_single_writer(fleet, one)]
     clients = clients_in(fleet, application)
@@ -30,7 +30,7 @@ def _comparison(fleet: FleetView, application: Application, part: ApplicationSte
         for name in clients.clusters
         if (state := fleet.states.get((name, one.ref))) is not None
     }
-    return Comparison(
+    return ServedShares(
         application=application,
         clients=clients,
         needs={one.ref: need_of(fleet, application, one) for one in workloads},

@@ -22,7 +22,7 @@ from failover.planner.records.record_changes import Traffic
 from failover.planner.records.switching import with_weights, without
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 
-Changes = tuple[tuple[ZoneName, RecordChange], ...]
+ZonedChanges = tuple[tuple[ZoneName, RecordChange], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -381,8 +381,8 @@ def _most_of(rows: Sequence[ReadyTarget]) -> int:
 
 
 def split_by_readiness(
-    changes: Changes, unready: Collection[str], served: Collection[str]
-) -> tuple[Changes, Changes]:
+    changes: ZonedChanges, unready: Collection[str], served: Collection[str]
+) -> tuple[ZonedChanges, ZonedChanges]:
     """Splits record changes after a loss: dead addresses leave first, new ones come once their clusters can serve clients.
 
     (changes that may go at once, changes that wait for the clusters behind the `unready` values).

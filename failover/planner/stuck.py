@@ -14,7 +14,7 @@ NO_NODE_S, NO_NODE_ON_DEMAND_S = 30.0, 300.0
 START_TIME_FACTOR = 2.0
 """A replica may take this many times its workload's longest recent start."""
 
-Seen = tuple[WorkloadState, float]
+TimedState = tuple[WorkloadState, float]
 """A workload in one cluster, and when it was read (monotonic seconds)."""
 
 Stuck = Mapping[ClusterName, tuple[WaitingReplicas, ...]]
@@ -26,7 +26,7 @@ def stuck_in(fleet: FleetView, application: Application, workload: Workload) -> 
     if not fleet.has_waiting_replicas:
         return {}
 
-    def seen(cluster: ClusterName, ref: WorkloadRef) -> Seen | None:
+    def seen(cluster: ClusterName, ref: WorkloadRef) -> TimedState | None:
         state = fleet.state(cluster, ref)
         known = state is not None and fleet.carries(cluster) and fleet.fresh(cluster)
         return (state, fleet.inventories[cluster].taken_mono) if state is not None and known else None
@@ -44,7 +44,7 @@ def stuck_by_inventory(
     """The same by the latest inventories alone, for a run that waits and for `status`."""
     max_age_s = policy.fleet.timing.inventory_max_age_s
 
-    def seen(cluster: ClusterName, ref: WorkloadRef) -> Seen | None:
+    def seen(cluster: ClusterName, ref: WorkloadRef) -> TimedState | None:
         inventory = inventories.get(cluster)
         if inventory is None or now_mono - inventory.taken_mono > max_age_s:
             return None
@@ -58,7 +58,7 @@ def stuck_replicas(
     application: Application,
     workload: Workload,
     entries: Mapping[ClusterName, ClusterEntry],
-    seen: Callable[[ClusterName, WorkloadRef], Seen | None],
+    seen: Callable[[ClusterName, WorkloadRef], TimedState | None],
 ) -> Stuck:
     """The stuck replicas of a workload, by cluster; clusters without any are left out.
 

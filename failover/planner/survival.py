@@ -29,7 +29,7 @@ from failover.planner.after_a_loss import (
 )
 from failover.planner.databases.surviving import LostWriter, lost_writers
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.losses import Loss, PlacementRequest, Targets, candidates, is_single_writer
+from failover.planner.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.missing_workloads import doubts_after_loss
 from failover.planner.placement.adapter import held_there
 from failover.planner.placement.engine import problem as joint
@@ -318,7 +318,7 @@ def _idle(fleet: FleetView) -> Iterable[Idle]:
                 )
 
 
-def _cases(fleet: FleetView, targets: Targets) -> Iterable[PlacementRequest]:
+def _cases(fleet: FleetView, targets: Eligibility) -> Iterable[PlacementRequest]:
     for application in fleet.policy.applications:
         for workload in application.workloads:
             yield PlacementRequest(
@@ -330,12 +330,12 @@ def _cases(fleet: FleetView, targets: Targets) -> Iterable[PlacementRequest]:
             )
 
 
-def _loss(domains: tuple[Domain, ...], policy: Policy) -> joint.Domain:
+def _loss(domains: tuple[Domain, ...], policy: Policy) -> joint.SiteGroup:
     sites: dict[ClusterName, None] = {}
     for domain in domains:
         sites |= dict.fromkeys(entry.name for entry in policy.fleet.clusters_in(domain))
     kind = str(domains[0].kind)
-    return joint.Domain(kind=kind, name="+".join(domain.name for domain in domains), sites=tuple(sites))
+    return joint.SiteGroup(kind=kind, name="+".join(domain.name for domain in domains), sites=tuple(sites))
 
 
 def _nothing_runs(domains: tuple[Domain, ...]) -> LossOutcome:

@@ -23,12 +23,12 @@ CLEARLY_WORSE = Fraction(1, 100)
 DISTRUSTS_PROBES = frozenset({"dead-endpoint", "not-healthy"})
 """A person who overrides one of these rules says that a cluster serves although its probes fail."""
 
-Ready = Mapping[tuple[ClusterName, WorkloadRef], int]
+ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
 """Ready replicas. A missing entry is unknown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Comparison:
+class ServedShares:
     """Compares the share of one application's clients that is served before and after a DNS change.
 
     `ready`: the replicas now. `ready_after`: once the names have changed. `overrides`: the rules that a person has named.
@@ -40,8 +40,8 @@ class Comparison:
     clients: Clients
     needs: Mapping[WorkloadRef, Need]
     probes: LatestProbes
-    ready: Ready
-    ready_after: Ready
+    ready: ReplicaCounts
+    ready_after: ReplicaCounts
     after_loss: bool
     can_wait: bool = False
     overrides: Collection[str] = ()
@@ -134,7 +134,7 @@ class Comparison:
         unseen = even_unseen and self.probes.is_unseen(cluster)
         return not empty and (unseen or self.probes.serves(cluster, self.application))
 
-    def _carried(self, clients: Clients, ready: Ready) -> dict[ClusterName, Fraction]:
+    def _carried(self, clients: Clients, ready: ReplicaCounts) -> dict[ClusterName, Fraction]:
         """The part of its clients that each cluster's replicas carry. A cluster whose replicas are unknown is left out."""
         found: dict[ClusterName, Fraction] = {}
         for ref, need in self.needs.items() if self.after_loss else ():

@@ -43,7 +43,7 @@ from failover.model.replicas import ReplicaMode
 from failover.model.schedule import JobKind, Schedule
 from failover.model.timing import Profile, Timing
 from failover.model.user import Role, User
-from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZONE_PATIENCE_S, DNSName, NameServer, Publish, Zone
+from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZONE_PATIENCE_S, DNSName, Publish, Zone, ZoneServer
 from failover.policy.database_document import compile_database
 from failover.policy.documents import (
     ApplicationDocument,
@@ -322,8 +322,8 @@ def _zone(item: Parsed, apexes: Counter[str]) -> Zone:
     )
 
 
-def _name_server(one: NameServerDocument) -> NameServer:
-    return NameServer(address=one.address, port=one.port)
+def _name_server(one: NameServerDocument) -> ZoneServer:
+    return ZoneServer(address=one.address, port=one.port)
 
 
 def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[WorkloadRef]) -> Application:

@@ -55,7 +55,7 @@ def consequences_of(
     before: Policy, after: Policy, moves: Sequence[OpenMove], owned: Collection[OwnedName]
 ) -> tuple[Consequence, ...]:
     """Lists the applications, names and clusters that `after` drops from `before`, and the open moves that it touches."""
-    change = _Change(before, after, owned)
+    change = _TwoPolicies(before, after, owned)
     lasting = [one for one in moves if one.run or change.could_fail_back(one)]
     return (
         *_of_clusters(change, lasting),
@@ -67,7 +67,7 @@ def consequences_of(
     )
 
 
-class _Change:
+class _TwoPolicies:
     """Both policies, indexed by names."""
 
     def __init__(self, before: Policy, after: Policy, owned: Collection[OwnedName]) -> None:
@@ -107,7 +107,7 @@ def _marks_of(entry: ClusterEntry) -> frozenset[str]:
     return frozenset(marks)
 
 
-def _renames(change: _Change) -> dict[ClusterName, tuple[ClusterName, list[str]]]:
+def _renames(change: _TwoPolicies) -> dict[ClusterName, tuple[ClusterName, list[str]]]:
     """By each name that disappears: the new name of the same cluster, and the marks that both have.
 
     A mark that a remaining cluster has as well, such as a shared load balancer, identifies none.
@@ -128,7 +128,7 @@ def _renames(change: _Change) -> dict[ClusterName, tuple[ClusterName, list[str]]
     return found
 
 
-def _of_clusters(change: _Change, moves: Sequence[OpenMove]) -> Iterator[Consequence]:
+def _of_clusters(change: _TwoPolicies, moves: Sequence[OpenMove]) -> Iterator[Consequence]:
     renames = _renames(change)
     for name in sorted(change.old_clusters.keys() - change.new_clusters.keys()):
         if name in renames:
@@ -167,7 +167,7 @@ def _role_of(cluster: ClusterName, move: OpenMove) -> str:
 # -- applications, names and zones -------------------------------------------------------------------------------------
 
 
-def _of_applications(change: _Change) -> Iterator[Consequence]:
+def _of_applications(change: _TwoPolicies) -> Iterator[Consequence]:
     for name, old in sorted(change.old_applications.items()):
         new = change.new_applications.get(name)
         if new is None:
@@ -184,7 +184,7 @@ def _of_applications(change: _Change) -> Iterator[Consequence]:
         yield Consequence(code=code, subject=name, cause=f"application/{name}", sentence=sentence)
 
 
-def _of_workloads(change: _Change) -> Iterator[Consequence]:
+def _of_workloads(change: _TwoPolicies) -> Iterator[Consequence]:
     """An application with a placement of its own also protects the workloads that only its manifests name."""
     listed = {one.ref for application in change.new_applications.values() for one in application.workloads}
     for name, old in sorted(change.old_applications.items()):
@@ -199,7 +199,7 @@ def _of_workloads(change: _Change) -> Iterator[Consequence]:
                 )
 
 
-def _of_names(change: _Change) -> Iterator[Consequence]:
+def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
     for key, old in sorted(change.old_names.items()):
         zone, name, kind = key
         new, owners = change.new_names.get(key), change.owners.get(key, set())
@@ -222,7 +222,7 @@ def _of_names(change: _Change) -> Iterator[Consequence]:
         yield Consequence(code=code, subject=subject_of(key), cause=f"application/{old}", sentence=sentence)
 
 
-def _watch_of(change: _Change, key: NameKey) -> str:
+def _watch_of(change: _TwoPolicies, key: NameKey) -> str:
     """Whether `status` goes on watching a name that leaves."""
     zone, name, kind = key
     if zone not in change.new_zones:
@@ -234,7 +234,7 @@ def _watch_of(change: _Change, key: NameKey) -> str:
     return f"`failover status` watches it until `{release_command(name)}`"
 
 
-def _of_zones(change: _Change) -> Iterator[Consequence]:
+def _of_zones(change: _TwoPolicies) -> Iterator[Consequence]:
     for zone in sorted(change.old_zones.keys() - change.new_zones.keys()):
         ours = sorted({name for at, name, _ in change.owners if at == zone})
         unwatched = f": nothing watches {some(ours)} there, which failover has written" if ours else ""
@@ -249,7 +249,7 @@ def _of_zones(change: _Change) -> Iterator[Consequence]:
 # -- open moves --------------------------------------------------------------------------------------------------------
 
 
-def _of_move(change: _Change, move: OpenMove) -> Iterator[Consequence]:
+def _of_move(change: _TwoPolicies, move: OpenMove) -> Iterator[Consequence]:
     touches = (
         *(
             (f"cluster/{one}", _cluster_in_move(change, move, one))
@@ -267,7 +267,7 @@ def _of_move(change: _Change, move: OpenMove) -> Iterator[Consequence]:
             )
 
 
-def _cluster_in_move(change: _Change, move: OpenMove, name: ClusterName) -> str:
+def _cluster_in_move(change: _TwoPolicies, move: OpenMove, name: ClusterName) -> str:
     """How the change of one of its clusters touches a move; "" if it does not."""
     old, new = change.old_clusters.get(name), change.new_clusters.get(name)
     who = f"{name}, {_role_of(name, move)} of it,"
@@ -289,7 +289,7 @@ def _cluster_in_move(change: _Change, move: OpenMove, name: ClusterName) -> str:
     return ""
 
 
-def _application_in_move(change: _Change, move: OpenMove, name: ApplicationName) -> str:
+def _application_in_move(change: _TwoPolicies, move: OpenMove, name: ApplicationName) -> str:
     """How the change of one of its applications touches a move; "" if it does not."""
     old, new = change.old_applications.get(name), change.new_applications.get(name)
     if old is None:

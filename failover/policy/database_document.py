@@ -8,7 +8,7 @@ from pydantic import Field
 from failover.model.databases import MAX_LAG_S, Database, DatabaseMember, Driver, Promote, WriterName
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
-from failover.policy.fields import Document, Duration, HostName, Line, Name, Port
+from failover.policy.fields import Document, Duration, HostName, Name, OneLine, Port
 
 
 class DatabaseUseDocument(Document):
@@ -44,7 +44,7 @@ class MemberDocument(Document):
         "follow the writer there.",
     )
     port: Port = Field(5432, description="`patroni`: the port at `host`.")
-    urls: list[Line] = Field(
+    urls: list[OneLine] = Field(
         [],
         max_length=16,
         description="`patroni`: the REST API of each instance. `urls` or `statefulSet` is required.",
@@ -106,16 +106,18 @@ class DatabaseSpec(Document):
     global_cluster: Name | None = Field(
         None, description="`aurora-global`, required: identifier of the global cluster."
     )
-    credentials_file: Line = Field(
+    credentials_file: OneLine = Field(
         "",
         description="`patroni` with `urls`: a file with `USER:PASSWORD` of the REST API. `aurora-global`: shared credentials file; "
         "default: those that the SDK finds by itself. Mode 0600.",
     )
-    ca_file: Line = Field(
+    ca_file: OneLine = Field(
         "", description="`patroni` with `urls`: CA bundle of the REST API. Default: the system's."
     )
-    profile: Line = Field("", max_length=128, description="`aurora-global`: profile of the credentials file.")
-    endpoint: Line = Field(
+    profile: OneLine = Field(
+        "", max_length=128, description="`aurora-global`: profile of the credentials file."
+    )
+    endpoint: OneLine = Field(
         "",
         max_length=256,
         description="`aurora-global`: URL of the API, where it is not the public one. `{region}` stands for the member's region.",

@@ -12,9 +12,9 @@ from failover.policy.fields import (
     KIND_PATTERN,
     Document,
     Duration,
-    Line,
     Name,
     NamePattern,
+    OneLine,
     PublishedName,
     Steer,
 )
@@ -42,7 +42,7 @@ class PlacementDocument(Document):
     """
 
     cluster: Name | None = Field(None, description="One cluster.")
-    domain: Line | None = Field(
+    domain: OneLine | None = Field(
         None, description="Every cluster of a domain, such as `region/eu-west`; of the whole `fleet`."
     )
     labels: Labels | None = Field(None, description="Every cluster that has all of these labels.")
@@ -122,7 +122,7 @@ class WorkloadDocument(Document):
         description="Clusters that may run the workload. The object has to exist there; 0 replicas are enough. Default: the "
         "`placement` of the application.",
     )
-    exclude: list[Line] = Field(
+    exclude: list[OneLine] = Field(
         [], description="Clusters and domains that never run the workload, whatever `placement` says."
     )
     spread: list[SpreadDocument] = Field([], description="Limits for each failure domain.")
@@ -143,13 +143,13 @@ class WindowDocument(Document):
     """Other weights or groups at certain hours ("follow the sun"). Two windows of an application never overlap."""
 
     name: Name = Field(description="Unique in the application.")
-    cron: Line = Field(description="When the window begins: minute, hour, day, month, weekday.")
-    timezone: Line = Field("UTC", description="IANA time zone of `cron`, such as `Asia/Kolkata`.")
+    cron: OneLine = Field(description="When the window begins: minute, hour, day, month, weekday.")
+    timezone: OneLine = Field("UTC", description="IANA time zone of `cron`, such as `Asia/Kolkata`.")
     duration: Duration = Field(description="How long the window lasts, 1m to 7d.")
-    weights: dict[Line, Annotated[int, Field(ge=0, le=1000)]] = Field(
+    weights: dict[OneLine, Annotated[int, Field(ge=0, le=1000)]] = Field(
         {}, description="Weight of each cluster, by cluster or domain. `weights` or `groups` is required."
     )
-    groups: dict[Line, Annotated[int, Field(ge=0, le=9)]] = Field(
+    groups: dict[OneLine, Annotated[int, Field(ge=0, le=9)]] = Field(
         {}, description="Group of each cluster, by cluster or domain."
     )
 
@@ -199,13 +199,13 @@ class DNSDocument(Document):
 class OverrideDocument(Document):
     """Other values for one object of `manifests` in some clusters. Where several set one field, the last one counts."""
 
-    where: Line = Field(
+    where: OneLine = Field(
         description="Cluster or domain whose clusters get the values, such as `provider/onprem`."
     )
-    object: Line = Field(
+    object: OneLine = Field(
         description="The object, as `Kind/namespace/name`, or `Kind/name` if it has no namespace."
     )
-    set: dict[Line, Any] = Field(
+    set: dict[OneLine, Any] = Field(
         min_length=1,
         description="New values by path, such as `spec.template.spec.containers[nginx].image`. Brackets hold the name or the "
         "number of a list's entry, or a key with dots in it. `null` removes a field.",
@@ -245,7 +245,7 @@ class ApplicationSpec(Document):
         description="How long a planned move waits, after the old TTL, before it stops the last replicas in a cluster. Set it "
         "above the longest time for which your ingress keeps a connection open. A move after a loss never waits.",
     )
-    manifests: Line | None = Field(
+    manifests: OneLine | None = Field(
         None,
         description="Folder beside this file with the Kubernetes objects that the application needs: plain YAML or JSON, a "
         "Kustomize folder or a Helm chart. All folders inside it belong to it.",
@@ -254,12 +254,12 @@ class ApplicationSpec(Document):
         None,
         description="Namespace for objects of `manifests` that name none. It is created if it is missing.",
     )
-    values: list[Line] = Field(
+    values: list[OneLine] = Field(
         [],
         max_length=100,
         description="Values files for a Helm chart, relative to the chart or to this file. Later ones win.",
     )
-    jobs: Literal["each", "once"] | dict[Line, Literal["each", "once"]] | None = Field(
+    jobs: Literal["each", "once"] | dict[OneLine, Literal["each", "once"]] | None = Field(
         None,
         description="Required if `manifests` hold Jobs: `each` runs them in every cluster, `once` in one cluster of the fleet. "
         'The same holds for CronJobs. A mapping says it for each by name, and `"*"` for the others.',

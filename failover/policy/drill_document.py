@@ -7,7 +7,7 @@ from pydantic import BeforeValidator, Field, WithJsonSchema
 
 from failover.model.drills import STOP_AT, Drill, How
 from failover.model.ids import ApplicationName, DatabaseName
-from failover.policy.fields import Document, Duration, Line, Name, shown
+from failover.policy.fields import Document, Duration, Name, OneLine, shown
 from failover.policy.fleet_index import FleetIndex
 
 PERCENT_PATTERN = r"^[0-9]{1,2}(\.[0-9]{1,6})? ?%$"
@@ -28,13 +28,13 @@ Percent = Annotated[
 class DrillSpec(Document):
     """A rehearsal of the loss of a domain, measured against `rto` and `rpo`."""
 
-    cron: Line = Field(
+    cron: OneLine = Field(
         "",
         description="When it starts: minute, hour, day, month, weekday. Default: only by `failover drill run`.",
     )
-    timezone: Line = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
+    timezone: OneLine = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
     suspended: bool = Field(False, description="`cron` does not start it. A person still can.")
-    domains: list[Line] = Field(
+    domains: list[OneLine] = Field(
         min_length=1,
         max_length=1000,
         description="Domains such as `region/eu-west`. Each drill plays one, in turn.",

@@ -5,7 +5,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from failover.model.errors import LocalFault
-from failover.model.notifier import Endpoint, Notifier, NotifierType
+from failover.model.notifier import Notifier, NotifierEndpoint, NotifierType
 from failover.policy.text import NotText, decoded
 from failover.secret_files import bearer_token, read_private_file, readable_by_others
 
@@ -34,7 +34,7 @@ def signing_key(secret: str) -> bytes:
     return base64.b64decode(encoded + "=" * (-len(encoded) % 4), validate=True)
 
 
-def read_endpoint(notifier: Notifier) -> tuple[Endpoint, str]:
+def read_endpoint(notifier: Notifier) -> tuple[NotifierEndpoint, str]:
     """The endpoint, and a warning or "". Raises LocalFault.
 
     A file that others may read is used all the same: refusing it would hide no secret, and lose a page.
@@ -54,7 +54,7 @@ def read_endpoint(notifier: Notifier) -> tuple[Endpoint, str]:
     warnings = (
         readable_by_others(Path(name), "file") for name in (notifier.url_file, notifier.secret_file) if name
     )
-    return Endpoint(url=url, secret=secret), "; ".join(filter(None, warnings))
+    return NotifierEndpoint(url=url, secret=secret), "; ".join(filter(None, warnings))
 
 
 def _line_of(name: str, what: str) -> str:

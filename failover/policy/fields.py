@@ -205,7 +205,7 @@ TokenDigests = Annotated[
 ]
 """The digests of the tokens that are valid for one sender: one, two while it is replaced, none."""
 
-Line = Annotated[str, AfterValidator(_line)]
+OneLine = Annotated[str, AfterValidator(_line)]
 Words = Annotated[str, AfterValidator(_words)]
 AbsolutePath = Annotated[str, Field(pattern="^/"), AfterValidator(_line)]
 Name = Annotated[str, Field(pattern=NAME_PATTERN, max_length=63)]

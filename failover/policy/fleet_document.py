@@ -15,8 +15,8 @@ from failover.policy.fields import (
     HostName,
     IPv4,
     IPv6,
-    Line,
     Name,
+    OneLine,
     Port,
     Quantity,
     ResourceName,
@@ -38,14 +38,14 @@ class Probe(Document):
         None, description="TLS server name (SNI). Default: the endpoint's `hostname`."
     )
     host: HostName | None = Field(None, description="`Host` header. Default: `serverName`.")
-    path: Line = Field("/", pattern="^/", max_length=1024, description="Path of the request.")
+    path: OneLine = Field("/", pattern="^/", max_length=1024, description="Path of the request.")
     statuses: list[Annotated[int, Field(ge=100, le=599)]] = Field(
         [], description="HTTP statuses that count as success. Default: 200 to 299."
     )
-    body_contains: Line = Field(
+    body_contains: OneLine = Field(
         "", max_length=256, description="Text that the first 64 KiB of the answer must contain."
     )
-    ca_file: Line = Field(
+    ca_file: OneLine = Field(
         "", description="PEM bundle that the server's certificate is verified with. Default: the system's."
     )
 
@@ -157,8 +157,10 @@ class EndpointDocument(Document):
 class Access(Document):
     """How the controller reaches the API server: by `kubeconfig` or by `inCluster`, not both."""
 
-    kubeconfig: Line = Field("", description="Kubeconfig file, or several joined by `:` as in `KUBECONFIG`.")
-    context: Line = Field("", description="Context of the kubeconfig. Default: its current context.")
+    kubeconfig: OneLine = Field(
+        "", description="Kubeconfig file, or several joined by `:` as in `KUBECONFIG`."
+    )
+    context: OneLine = Field("", description="Context of the kubeconfig. Default: its current context.")
     in_cluster: bool = Field(
         False, description="The controller runs in this cluster and uses the pod's service account."
     )
@@ -316,13 +318,13 @@ class FleetSpec(Document):
         le=36_500,
         description="Journal entries older than this are deleted, segment by segment. Default: nothing is ever deleted.",
     )
-    dashboard_url: Line = Field(
+    dashboard_url: OneLine = Field(
         "",
         max_length=500,
         description="Address at which people reach `failover dashboard`. Notifications link it and its runbooks. Default: "
         "the `--dashboard-url` of the controller that sends them.",
     )
-    folders: list[Line] = Field(
+    folders: list[OneLine] = Field(
         [],
         max_length=100,
         description="Folders beside this file whose policies belong to the fleet as well, with all folders inside them. Other "

@@ -28,7 +28,7 @@ from failover.policy.lint.check_all import NO_FLEET, check_all
 from failover.policy.lint.databases import members_among_workloads
 from failover.policy.lint.notifiers import unusable_files
 from failover.policy.lint.paths import files_missing
-from failover.policy.manifests import Found, read_all
+from failover.policy.manifests import LoadedManifests, read_all
 from failover.policy.manifests.assemble import assemble
 from failover.policy.manifests.in_force import Before
 from failover.policy.manifests.sources import Render
@@ -129,7 +129,9 @@ def load_texts(
             if item.document.spec.manifests
         }
         kept = {name: one for name, one in manifests.items() if name in named}
-        found = Found(manifests=kept, workloads={name: _workloads_in(one) for name, one in kept.items()})
+        found = LoadedManifests(
+            manifests=kept, workloads={name: _workloads_in(one) for name, one in kept.items()}
+        )
         parsed, teams = _add_teams(parsed, read, found, root)
         return LoadResult(
             policy=_compiled(parsed, found.workloads, root),
@@ -156,7 +158,7 @@ def _workloads_in(manifests: Manifests) -> tuple[WorkloadRef, ...]:
 
 
 def _add_teams(
-    parsed: list[Parsed], read: ReadDocuments, found: Found, place: Path
+    parsed: list[Parsed], read: ReadDocuments, found: LoadedManifests, place: Path
 ) -> tuple[list[Parsed], dict[ApplicationName, Team]]:
     """Adds the teams' manifests to `found`, and returns the documents with the teams' fields. Raises PolicyError."""
     teams = teams_of(parsed, read.pushes)
@@ -251,11 +253,13 @@ def _compiled(
     return policy
 
 
-def _manifests(parsed: Sequence[Parsed], before: Before, root: Path, render: Render | None) -> Found:
+def _manifests(
+    parsed: Sequence[Parsed], before: Before, root: Path, render: Render | None
+) -> LoadedManifests:
     """The manifests of all applications, if any has some."""
     applications = documents_of(parsed, ApplicationDocument)
     if all(item.document.spec.manifests is None for item in applications):
-        return Found()
+        return LoadedManifests()
     index = FleetIndex(compile_fleet(documents_of(parsed, FleetDocument)[0]))
     return read_all(applications, index, before, root=root, render=render)
 

@@ -4,7 +4,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from failover.policy.fields import Document, Duration, Line, Name
+from failover.policy.fields import Document, Duration, Name, OneLine
 
 
 class NotifierSpec(Document):
@@ -13,18 +13,22 @@ class NotifierSpec(Document):
     type: Literal["pagerduty", "slack", "alertmanager", "webhook", "apprise"] = Field(
         description="The receiver's protocol. `apprise` reaches e-mail, Teams and many more."
     )
-    url: Line = Field(
+    url: OneLine = Field(
         "",
         max_length=2000,
         description="The receiver's address. `pagerduty` needs none, except in its EU region.",
     )
-    url_file: Line = Field("", description="File with the address, where that is a secret, as with `slack`.")
-    secret_file: Line = Field(
+    url_file: OneLine = Field(
+        "", description="File with the address, where that is a secret, as with `slack`."
+    )
+    secret_file: OneLine = Field(
         "",
         description="`pagerduty`, required: file with the integration key. `webhook`: with the signing secret. "
         "`alertmanager`: with a bearer token.",
     )
-    ca_file: Line = Field("", description="CA bundle for the receiver's certificate. Default: the system's.")
+    ca_file: OneLine = Field(
+        "", description="CA bundle for the receiver's certificate. Default: the system's."
+    )
     severity: Literal["page", "warn", "info", "none"] = Field(
         "page",
         description="The lowest severity that it gets. `none`: only heartbeats, and messages by `otherwise`.",

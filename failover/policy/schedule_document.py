@@ -4,14 +4,14 @@ from typing import Literal
 
 from pydantic import Field
 
-from failover.policy.fields import Document, Duration, Line, Words
+from failover.policy.fields import Document, Duration, OneLine, Words
 
 
 class ScheduleSpec(Document):
     """One calendar entry. While automation is paused or a run is under way, only `survivability` starts."""
 
-    cron: Line = Field(description="When the job starts: minute, hour, day, month, weekday.")
-    timezone: Line = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
+    cron: OneLine = Field(description="When the job starts: minute, hour, day, month, weekday.")
+    timezone: OneLine = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
     jitter: Duration = Field(
         0.0, description="Random delay of the start. Shorter than the time between two starts."
     )
@@ -23,6 +23,6 @@ class ScheduleSpec(Document):
         "every domain. `drain` and `failback` move `domain`. `rebalance` moves replicas to a better placement. `deploy` puts "
         "objects right that differ from the version deployed last, and never brings a new one."
     )
-    domain: Line = Field("", description="Domain of a `drain` or a `failback`, such as `region/eu-west`.")
+    domain: OneLine = Field("", description="Domain of a `drain` or a `failback`, such as `region/eu-west`.")
     reason: Words = Field("", description="Reason that the run's report gives.")
     suspended: bool = Field(False, description="Keep the entry, and do not run it.")

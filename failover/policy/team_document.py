@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from failover.policy.fields import Document, Line, Name, PublishedName
+from failover.policy.fields import Document, Name, OneLine, PublishedName
 
 Permission = Literal[
     "adoption",
@@ -54,12 +54,12 @@ class TeamDocument(Document):
     fields: list[GrantedField] = Field(
         [], description="Further fields of the Application that the team may set."
     )
-    kinds: list[Line] = Field(
+    kinds: list[OneLine] = Field(
         [],
         description="Further kinds that the team may deploy, such as `Role`. Write a custom resource with its group, such as "
         "`ServiceMonitor.monitoring.coreos.com`.",
     )
-    annotations: list[Line] = Field(
+    annotations: list[OneLine] = Field(
         [],
         description="Further annotations that the team may set. `*` matches any text, as in `example.com/*`.",
     )

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Literal
 from pydantic import Field
 
 from failover.model.records import CAPABILITIES
-from failover.policy.fields import Address, Document, Duration, HostName, Line, Port
+from failover.policy.fields import Address, Document, Duration, HostName, OneLine, Port
 
 if TYPE_CHECKING:
     DNSProvider = str
@@ -35,32 +35,34 @@ class ZoneSpec(Document):
         description="Authoritative servers of the zone. Each is read back after a change. Required, except in a private "
         "zone of `route53` or `clouddns`.",
     )
-    tsig_key_file: Line = Field("", description="`rfc2136`, required: BIND key file with mode 0600.")
-    hosted_zone: Line = Field("", max_length=64, description="`route53`, required: id of the hosted zone.")
-    project: Line = Field("", max_length=64, description="`clouddns`, required: id of the project.")
-    managed_zone: Line = Field(
+    tsig_key_file: OneLine = Field("", description="`rfc2136`, required: BIND key file with mode 0600.")
+    hosted_zone: OneLine = Field("", max_length=64, description="`route53`, required: id of the hosted zone.")
+    project: OneLine = Field("", max_length=64, description="`clouddns`, required: id of the project.")
+    managed_zone: OneLine = Field(
         "", max_length=64, description="`clouddns`, required: name of the managed zone."
     )
-    zone_id: Line = Field(
+    zone_id: OneLine = Field(
         "", max_length=32, description="`cloudflare`, `cloudflare-lb`, required: id of the zone."
     )
-    subscription: Line = Field(
+    subscription: OneLine = Field(
         "", max_length=64, description="`azure`, `traffic-manager`, required: id of the subscription."
     )
-    resource_group: Line = Field(
+    resource_group: OneLine = Field(
         "", max_length=90, description="`azure`, `traffic-manager`, required: the resource group."
     )
-    account: Line = Field(
+    account: OneLine = Field(
         "", max_length=32, description="`cloudflare-lb`, required: id of the account that has the pools."
     )
-    traffic_manager_profile: Line = Field(
+    traffic_manager_profile: OneLine = Field(
         "", max_length=260, description="`traffic-manager`, required: name of the profile."
     )
-    control_panel: Line = Field("", max_length=255, description="`arc`, required: ARN of the control panel.")
-    listener: Line = Field(
+    control_panel: OneLine = Field(
+        "", max_length=255, description="`arc`, required: ARN of the control panel."
+    )
+    listener: OneLine = Field(
         "", max_length=255, description="`global-accelerator`, required: ARN of the listener."
     )
-    cluster_endpoints: dict[Line, Line] = Field(
+    cluster_endpoints: dict[OneLine, OneLine] = Field(
         {},
         max_length=5,
         description="`arc`, required: the URL of each of the cluster's five endpoints, by region.",
@@ -70,21 +72,21 @@ class ZoneSpec(Document):
         description="Required where the provider does not promise to refuse a stale controller's change, as at `cloudflare` and at switches. "
         "`best-effort` accepts that. `selftested` says that `failover dns selftest` has seen the refusal in this zone.",
     )
-    credentials_file: Line = Field(
+    credentials_file: OneLine = Field(
         "",
         description="`route53`: shared credentials file; `clouddns`: service account file; `cloudflare`: API token; "
         "`azure`: service principal as JSON. Mode 0600. Default: the credentials of the environment.",
     )
-    profile: Line = Field(
+    profile: OneLine = Field(
         "",
         max_length=128,
         description="`route53`, `arc`, `global-accelerator`: profile of the credentials file.",
     )
-    credentials_expire: Line = Field(
+    credentials_expire: OneLine = Field(
         "",
         description="Date on which the credentials end, as YYYY-MM-DD. `status` warns from 60 days before.",
     )
-    endpoint: Line = Field(
+    endpoint: OneLine = Field(
         "",
         max_length=256,
         description="All but `rfc2136`: HTTPS URL of the API, where it is not the provider's public one.",

@@ -12,7 +12,7 @@ from failover.model.checks import Answer
 from failover.model.ids import ClusterName
 from failover.model.observation import ByName, Outcome, ProbeDefinition, ProbeResult
 from failover.model.text import one_line
-from failover.model.zones import NameServer
+from failover.model.zones import ZoneServer
 from failover.probes.classify import DETAIL_MAX
 
 RETRY_S = 10.0
@@ -67,7 +67,7 @@ class NameClient:
     """The cache of one vantage. For each request: look up the hosts of `lookups`, `learn` each answer, then `aim`."""
 
     def __init__(self) -> None:
-        self._cache: dict[tuple[tuple[NameServer, ...], str], _Cached] = {}
+        self._cache: dict[tuple[tuple[ZoneServer, ...], str], _Cached] = {}
         self._turns: Counter[tuple[str, str, str]] = Counter()
 
     def lookups(self, definition: ProbeDefinition, now_mono: float) -> Iterator[list[str]]:

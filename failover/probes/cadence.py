@@ -42,7 +42,7 @@ at least a fifth of an interval after the last. Busy clients recover at that mom
 MAY_BE_NORMAL = (Answer.NOT_FOUND, Answer.WRONG_CERTIFICATE)
 """An application may answer an inferred check so for good, which is no outage."""
 
-Sink = Callable[[Observation, float], None]
+OnObservation = Callable[[Observation, float], None]
 """Receives an observation (with ages 0) and the monotonic second at which its probe ended."""
 
 SAMPLE_S = 0.05
@@ -99,7 +99,7 @@ class ProbeRunner:
         prober: Prober,
         clock: Clock,
         source_of_random: random.Random,
-        sink: Sink,
+        sink: OnObservation,
         jitter: float = 0.1,
         meter: bool = True,
         report: Report = to_the_log,

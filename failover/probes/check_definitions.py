@@ -20,14 +20,14 @@ Members = Mapping[tuple[str, str], tuple[str, ...]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Duty:
+class CheckScope:
     """`serving`: the clusters that should serve an application now. `unchecked`: why it gets no check; "" if it does."""
 
     serving: frozenset[ClusterName] = frozenset()
     unchecked: str = ""
 
 
-Duties = Mapping[ApplicationName, Duty]
+CheckScopes = Mapping[ApplicationName, CheckScope]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,7 +38,7 @@ class CheckBuilder:
     read_ca: Callable[[str], str]
     members: Members
 
-    def build(self, duties: Duties) -> tuple[tuple[ProbeDefinition, ...], tuple[ProbeDefinition, ...]]:
+    def build(self, duties: CheckScopes) -> tuple[tuple[ProbeDefinition, ...], tuple[ProbeDefinition, ...]]:
         """The checks at clusters, and the requests by name."""
         checks, by_name = list[ProbeDefinition](), list[ProbeDefinition]()
         for application in self.policy.applications:
@@ -58,7 +58,7 @@ class CheckBuilder:
             if targets and request is not None:
                 yield _at(request, cluster, targets)
 
-    def _checks(self, application: Application, duty: Duty) -> Iterator[ProbeDefinition]:
+    def _checks(self, application: Application, duty: CheckScope) -> Iterator[ProbeDefinition]:
         """An application's own probe is sent anyway. An empty standby cluster only shows its certificate."""
         for cluster in (one for one in application.clusters if one in self.policy.fleet.region_of):
             if cluster not in duty.serving:
@@ -85,7 +85,7 @@ class CheckBuilder:
         entry = self.policy.fleet.cluster(cluster)
         return (*entry.ipv4, *entry.ipv6) or tuple(filter(None, [entry.hostname]))
 
-    def _requests(self, application: Application, duty: Duty | None) -> Iterator[ProbeDefinition]:
+    def _requests(self, application: Application, duty: CheckScope | None) -> Iterator[ProbeDefinition]:
         """Clients send every cluster the same request. Without a probe of the application, the name's first cluster decides.
 
         Drills and `rto` measure times, so they get a request at every probe interval.

@@ -11,7 +11,7 @@ from failover.model.drills import DrillBegan
 from failover.model.endpoints import is_reachable
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.kept_connections import KeptTarget
-from failover.model.observation import Place, ProbeDefinition, ProbeKind, Signal
+from failover.model.observation import ClusterAddresses, ProbeDefinition, ProbeKind, Signal
 from failover.model.policy import Application, ClusterEntry, DataProbe, Policy
 from failover.model.records import RecordType
 
@@ -89,13 +89,13 @@ def build_kept_targets(
     return tuple(dict.fromkeys(found))
 
 
-def place_of(entry: ClusterEntry, member: tuple[str, ...]) -> Place:
+def place_of(entry: ClusterEntry, member: tuple[str, ...]) -> ClusterAddresses:
     targets = (
         canonical_value(RecordType.A, one) if is_address(one) else one.lower().rstrip(".")
         for one in (*entry.ipv4, *entry.ipv6, entry.hostname, *member)
         if one
     )
-    return Place(cluster=entry.name, targets=tuple(dict.fromkeys(targets)))
+    return ClusterAddresses(cluster=entry.name, targets=tuple(dict.fromkeys(targets)))
 
 
 def _data_probe(

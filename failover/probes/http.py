@@ -85,7 +85,7 @@ class _ConnectionEndedError(Exception):
 
 
 class KeptConnection:
-    """The `Connection` of a kept client. `refusal()`: why its address may not be probed, or "".
+    """The `ClientConnection` of a kept client. `refusal()`: why its address may not be probed, or "".
 
     aiohttp replaces a closed connection unasked, and repeats a GET whose connection broke. Both would hide what a drill measures,
     so a trace hook forbids every connection after the first.

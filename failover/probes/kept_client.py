@@ -26,7 +26,7 @@ class Reply:
     status: int | None = None
 
 
-class Connection(Protocol):
+class ClientConnection(Protocol):
     """One HTTP connection to one address. The first request opens it, and it is never opened again."""
 
     async def send(self) -> Reply | None:
@@ -48,7 +48,7 @@ class Dialer(Protocol):
         """Asks the resolvers of a request by name."""
         ...
 
-    def connection(self, request: ProbeDefinition) -> Connection: ...
+    def connection(self, request: ProbeDefinition) -> ClientConnection: ...
 
 
 class KeptClient:
@@ -57,7 +57,7 @@ class KeptClient:
     def __init__(self, dialer: Dialer, definition: ProbeDefinition, target: KeptTarget, order: str) -> None:
         self._dialer, self._definition, self._target = dialer, definition, target
         self._names = NameClient()
-        self._connection: Connection | None = None
+        self._connection: ClientConnection | None = None
         self._where: str = target.cluster
         self._served = False
         """Whether the drilled cluster accepted the request with a better status than 404."""
@@ -152,7 +152,7 @@ class KeptClient:
         return replace(result, detail=one_line(detail, DETAIL_MAX))
 
 
-async def _first_reply(connection: Connection) -> Reply:
+async def _first_reply(connection: ClientConnection) -> Reply:
     reply = await connection.send()
     assert reply is not None, "the first request opens the connection"
     return reply

@@ -28,7 +28,7 @@ def system_look_up(name: str) -> tuple[str, ...]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answer:
+class Resolved:
     """The addresses of a name; without any, `error` says why."""
 
     addresses: tuple[str, ...] = ()
@@ -36,39 +36,39 @@ class Answer:
     at_mono: float = 0.0
 
 
-class Names:
+class NameCache:
     """The lookups of one prober."""
 
     def __init__(self, look_up: LookUp = system_look_up) -> None:
         self._look_up = look_up
-        self._latest: dict[str, Future[Answer]] = {}
-        self._earlier: dict[str, Answer] = {}
+        self._latest: dict[str, Future[Resolved]] = {}
+        self._earlier: dict[str, Resolved] = {}
 
-    async def resolve(self, name: str, within_s: float) -> Answer:
+    async def resolve(self, name: str, within_s: float) -> Resolved:
         """The present answer; while the resolver is slow, a recent one."""
         lookup = self._latest.get(name)
         if lookup is None or lookup.done():
             if lookup is not None:
                 self._earlier[name] = lookup.result()
             lookup = self._latest[name] = self._start(name)
-        earlier = self._earlier.get(name, Answer())
+        earlier = self._earlier.get(name, Resolved())
         recent = bool(earlier.addresses) and time.monotonic() - earlier.at_mono < RECENT_S
         try:
             async with asyncio.timeout(min(PATIENCE_S, within_s) if recent else within_s):
                 return await asyncio.wrap_future(lookup)
         except TimeoutError:
-            return earlier if recent else Answer(error="the resolver does not answer in time")
+            return earlier if recent else Resolved(error="the resolver does not answer in time")
 
-    def _start(self, name: str) -> Future[Answer]:
-        lookup: Future[Answer] = Future()
+    def _start(self, name: str) -> Future[Resolved]:
+        lookup: Future[Resolved] = Future()
         lookup.set_running_or_notify_cancel()  # then a probe that gives up does not cancel it for others
 
         def work() -> None:
             try:
                 addresses = self._look_up(name)[:ADDRESSES_MAX]
-                lookup.set_result(Answer(addresses=addresses, error="no address", at_mono=time.monotonic()))
+                lookup.set_result(Resolved(addresses=addresses, error="no address", at_mono=time.monotonic()))
             except (OSError, UnicodeError) as error:
-                lookup.set_result(Answer(error=getattr(error, "strerror", None) or str(error)))
+                lookup.set_result(Resolved(error=getattr(error, "strerror", None) or str(error)))
 
         threading.Thread(target=work, name=f"resolve {name}", daemon=True).start()
         return lookup

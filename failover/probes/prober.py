@@ -21,7 +21,7 @@ from failover.probes.addresses import refusal_of
 from failover.probes.by_name import Aim, NameClient, Resolution, by_name_of
 from failover.probes.classify import DETAIL_MAX, outcome_of_error
 from failover.probes.inferred import send_check
-from failover.probes.names import Names
+from failover.probes.names import NameCache
 from failover.probes.resolver import resolve
 
 CHECKED_ADDRESSES = 2
@@ -35,9 +35,9 @@ class ProberSet:
     """
 
     def __init__(
-        self, *, allow_cidrs: tuple[str, ...] = (), source: str = "", names: Names | None = None
+        self, *, allow_cidrs: tuple[str, ...] = (), source: str = "", names: NameCache | None = None
     ) -> None:
-        self._names = names or Names()
+        self._names = names or NameCache()
         self._client = NameClient()
         self._allow_cidrs = allow_cidrs
         self._local_addr = (source, 0) if source else None

@@ -9,14 +9,14 @@ import dns.name
 import dns.nameserver
 import dns.resolver
 
-from failover.model.zones import NameServer
+from failover.model.zones import ZoneServer
 from failover.probes.by_name import Resolution
 
 QUESTIONS_MAX = 8
 """For one chain of CNAMEs, at a server that does not follow them itself."""
 
 
-async def resolve(host: str, resolvers: Sequence[NameServer], timeout_s: float) -> Resolution:
+async def resolve(host: str, resolvers: Sequence[ZoneServer], timeout_s: float) -> Resolution:
     """A and AAAA together. Without `resolvers`, it asks those of /etc/resolv.conf. Never raises."""
     both = await asyncio.gather(*(_ask(host, kind, resolvers, timeout_s) for kind in ("A", "AAAA")))
     found = [one for one in both if one.addresses]
@@ -29,7 +29,7 @@ async def resolve(host: str, resolvers: Sequence[NameServer], timeout_s: float) 
     )
 
 
-async def _ask(host: str, kind: str, resolvers: Sequence[NameServer], timeout_s: float) -> Resolution:
+async def _ask(host: str, kind: str, resolvers: Sequence[ZoneServer], timeout_s: float) -> Resolution:
     try:
         resolver = dns.asyncresolver.Resolver(configure=not resolvers)
         if resolvers:

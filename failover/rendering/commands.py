@@ -4,20 +4,20 @@ import os
 import shutil
 
 from failover.policy.manifests.kinds import KINDS
-from failover.policy.manifests.sources import RenderOrder, Tool
+from failover.policy.manifests.sources import RenderOrder, RenderTool
 
 KUBERNETES_VERSION = "1.34.0"
 """For `.Capabilities`. It is fixed, so that a chart gives the same objects on every machine and for every cluster."""
 
 MISSING = {
-    Tool.HELM: "is a Helm chart, and there is no `helm` on the PATH: install Helm 3 or newer where failover runs",
-    Tool.KUSTOMIZE: "is a Kustomize folder, and neither `kustomize` nor `kubectl` is on the PATH: install one where failover runs",
+    RenderTool.HELM: "is a Helm chart, and there is no `helm` on the PATH: install Helm 3 or newer where failover runs",
+    RenderTool.KUSTOMIZE: "is a Kustomize folder, and neither `kustomize` nor `kubectl` is on the PATH: install one where failover runs",
 }
 
 
 def command_of(order: RenderOrder) -> list[str] | None:
     """The command, to be run in the order's folder; None where the program is not installed."""
-    if order.tool is Tool.HELM:
+    if order.tool is RenderTool.HELM:
         helm = _program("helm")
         return [helm, *_helm_words(order)] if helm else None
     if kustomize := _program("kustomize"):

@@ -11,10 +11,10 @@ from threading import Event, Lock
 from failover import programs
 from failover.policy import LoadResult, load
 from failover.policy.manifests.in_force import Before
-from failover.policy.manifests.sources import Rendered, RenderOrder, Sources, Tool
+from failover.policy.manifests.sources import Rendered, RenderOrder, RenderTool, Sources
 from failover.policy.manifests.spelling import BuiltInKinds
 from failover.policy.teams.push import TeamPush
-from failover.programs import Ending
+from failover.programs import ExitCause
 from failover.rendering.commands import MISSING, command_of, environment_of
 
 COMPLAINT_MAX = 64 * 1024
@@ -121,7 +121,7 @@ def _is_current(order: RenderOrder) -> bool:
 def _rendered(command: list[str], order: RenderOrder, stop: Event) -> tuple[Rendered, bool]:
     """The result, and whether it lasts. A chart is rendered twice, to find random values and the time of day in it."""
     first, lasting = _run(command, order, "UTC", stop)
-    if first.failure or order.tool is not Tool.HELM:
+    if first.failure or order.tool is not RenderTool.HELM:
         return first, lasting
     stop.wait(1 - time.time() % 1)  # the second run sees another second, and by its time zone another day
     second, lasting = _run(
@@ -142,12 +142,12 @@ def _run(command: list[str], order: RenderOrder, timezone: str, stop: Event) -> 
         ran = programs.run(command, order.folder, environment_of(timezone), timeout_s=timeout_s, stop=stop)
     except OSError as error:
         return Rendered(failure=f"{command[0]} cannot be started ({error.strerror}): install it anew"), False
-    if ran.ending is Ending.TOO_MUCH:
+    if ran.ending is ExitCause.TOO_MUCH:
         limit = programs.OUTPUT_BYTES_MAX >> 20
         return Rendered(
             failure=f"{name} printed more than {limit} MiB and was ended: look for a loop, or split the application"
         ), True
-    if ran.ending is not Ending.EXITED:
+    if ran.ending is not ExitCause.EXITED:
         remedy = f"run it by hand to see why, or give it more seconds in {TIMEOUT_VARIABLE}"
         return Rendered(failure=f"{name} did not end within {timeout_s:g} s and was ended: {remedy}"), False
     if ran.code:

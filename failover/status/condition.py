@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any, Final, Self
 
-from failover.status.kind import Kind, Rank, Severity, Shown
+from failover.status.kind import ConditionKind, Rank, Severity, Shown
 from failover.status.table import TABLE, UNLISTED, kind_of
 
 __all__ = ["DEFAULT", "Condition", "Rank", "Severity", "Shown"]
@@ -41,7 +41,7 @@ class Condition:
         rank: Rank | None = DEFAULT,
         shown: Shown | None = DEFAULT,
         summary: str | None = DEFAULT,
-        fallback: Kind = UNLISTED,
+        fallback: ConditionKind = UNLISTED,
         **values: object,
     ) -> Self:
         """Builds a condition from the row of its code, or from `fallback` if only a newer controller knows the code.
@@ -70,7 +70,7 @@ class Condition:
         return (self.code, self.subject)
 
     @property
-    def kind(self) -> Kind:
+    def kind(self) -> ConditionKind:
         return kind_of(self.code)
 
     def row(self) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 from typing import TypedDict
 
 
-class Member(TypedDict):
+class MemberRow(TypedDict):
     """`role`: `writer`, `copy`, `fenced`, `stopped` or `unknown`. `safe_until`: it has every write that was acknowledged before.
 
     `estimated`: that time is the provider's estimate. `lag_s`: as of the writer's last answer. `deposed`: it is an old writer.
@@ -20,7 +20,7 @@ class Member(TypedDict):
     detail: str
 
 
-class Finding(TypedDict):
+class FindingRow(TypedDict):
     code: str
     member: str
     summary: str
@@ -29,7 +29,7 @@ class Finding(TypedDict):
     pages: bool
 
 
-class Database(TypedDict):
+class DatabaseRow(TypedDict):
     """`writer`: the member that has the role or had it last. `writes`: it answers as the writer; null where nothing can be asked.
 
     `moving`: a run is changing its roles. `returns_to`: the member to which a failback brings the writer.
@@ -45,5 +45,5 @@ class Database(TypedDict):
     writes: bool | None
     moving: bool
     returns_to: str | None
-    members: list[Member]
-    findings: list[Finding]
+    members: list[MemberRow]
+    findings: list[FindingRow]

@@ -1,9 +1,9 @@
 """The words for a database's member, as `status` and the live page show them."""
 
-from failover.status.database_rows import Database, Member
+from failover.status.database_rows import DatabaseRow, MemberRow
 
 
-def role_text(database: Database, member: Member) -> str:
+def role_text(database: DatabaseRow, member: MemberRow) -> str:
     if member["deposed"]:
         return f"old writer, {'WRITES' if member['role'] == 'writer' else member['role']}"
     if member["cluster"] == database["writer"] and member["role"] != "writer":
@@ -13,7 +13,7 @@ def role_text(database: Database, member: Member) -> str:
     )
 
 
-def safe_until_text(database: Database, member: Member, at: str) -> str:
+def safe_until_text(database: DatabaseRow, member: MemberRow, at: str) -> str:
     """Rounded down, and with its date unless that is the one of `at`."""
     safe = member["safe_until"]
     if member["cluster"] == database["writer"] or member["deposed"]:

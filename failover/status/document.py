@@ -5,7 +5,7 @@ A status of an earlier release lacks the keys that are `NotRequired`.
 
 from typing import Any, NotRequired, TypedDict
 
-from failover.status.database_rows import Database
+from failover.status.database_rows import DatabaseRow
 from failover.status.drill_rows import Drills
 
 Details = dict[str, Any]
@@ -29,7 +29,7 @@ class Leader(TypedDict):
     copy: NotRequired[Copy]
 
 
-class Lack(TypedDict):
+class LackRow(TypedDict):
     """A `Lack` of `model/fitness.py`."""
 
     kind: str
@@ -39,14 +39,14 @@ class Lack(TypedDict):
     pages: NotRequired[bool]
 
 
-class Controller(TypedDict):
+class ControllerRow(TypedDict):
     """`state`: `acts`, `stands by`, `silent`, or why it cannot lead. `checked`: it has tried everything, and `lacks` is complete."""
 
     holder: str
     vantage: str
     state: str
     checked: NotRequired[bool]
-    lacks: NotRequired[list[Lack]]
+    lacks: NotRequired[list[LackRow]]
 
 
 class Fences(TypedDict):
@@ -56,7 +56,7 @@ class Fences(TypedDict):
     unreached: list[str]
 
 
-class Member(TypedDict):
+class EtcdMemberRow(TypedDict):
     """As `StoreMember`."""
 
     address: str
@@ -78,30 +78,30 @@ class Volume(TypedDict):
     size_bytes: int
 
 
-class Pause(TypedDict):
+class PauseRow(TypedDict):
     by: str
     at: str
     reason: str
 
 
-class Cordon(Pause):
+class CordonRow(PauseRow):
     target: str
 
 
-class Freeze(TypedDict):
+class FreezeRow(TypedDict):
     since: str
     regions: list[str]
     sentence: str
 
 
-class WarmUp(TypedDict):
+class WarmUpRow(TypedDict):
     since: str
     cause: str
     vantages_ready: int
     quorum: int
 
 
-class Alert(TypedDict):
+class AlertRow(TypedDict):
     """A finding of the health detector, or something that cannot be seen."""
 
     code: str
@@ -123,7 +123,7 @@ class Notice(TypedDict):
     at: str
 
 
-class Refusal(TypedDict):
+class RefusalRow(TypedDict):
     code: str
     sentence: str
     application: str
@@ -152,7 +152,7 @@ class NotReturned(TypedDict):
     applications: list[str]
 
 
-class Cluster(TypedDict):
+class ClusterRow(TypedDict):
     """`reached`: its verdict is UNKNOWN, but an outside vantage reaches it, and none fails to.
 
     `confirm_s`: how long a quorum has to see it fail before its loss is confirmed.
@@ -194,7 +194,7 @@ class Cluster(TypedDict):
     confirm_s: NotRequired[float]
 
 
-class Waiting(TypedDict):
+class WaitingRow(TypedDict):
     workload: Details
     replicas: int
     cause: str
@@ -203,13 +203,13 @@ class Waiting(TypedDict):
     message: str
 
 
-class Rollout(TypedDict):
+class RolloutRow(TypedDict):
     workload: str
     progress: str
     detail: str
 
 
-class Place(TypedDict):
+class PlaceRow(TypedDict):
     """An application in one cluster. `service` is None where it is meant to be empty. `check`: `passes`, `fails` or `unknown`."""
 
     cluster: str
@@ -224,14 +224,14 @@ class Place(TypedDict):
     last_seen: int | None
     wanted: int | None
     workloads: Details | None
-    waiting: NotRequired[list[Waiting]]
-    rollouts: NotRequired[list[Rollout]]
+    waiting: NotRequired[list[WaitingRow]]
+    rollouts: NotRequired[list[RolloutRow]]
     service: NotRequired[str | None]
     service_reason: NotRequired[str]
     check: NotRequired[str]
 
 
-class Record(TypedDict):
+class RecordRow(TypedDict):
     name: str
     type: str
     zone: str
@@ -250,7 +250,7 @@ class IntendedName(TypedDict):
     values: list[str]
 
 
-class Starved(TypedDict):
+class StarvedRow(TypedDict):
     """A cluster with too few ready replicas for the clients that it gets."""
 
     cluster: str
@@ -259,15 +259,15 @@ class Starved(TypedDict):
     stuck: bool
 
 
-class Intended(TypedDict):
+class IntendedRow(TypedDict):
     clusters: list[str]
     version: str
     replicas: int
     own: dict[str, int]
     target: NotRequired[dict[str, int]]
-    starved: NotRequired[list[Starved]]
+    starved: NotRequired[list[StarvedRow]]
     rebalancing_helps: NotRequired[bool]
-    lopsided: NotRequired[list[Starved]]
+    lopsided: NotRequired[list[StarvedRow]]
     unclear: NotRequired[list[str]]
     names: list[IntendedName]
 
@@ -282,7 +282,7 @@ class Owed(TypedDict):
     sentence: str
 
 
-class Failure(TypedDict):
+class FailureRow(TypedDict):
     """Why clients of an application fail in a cluster, or behind a proxy (`cluster` is ""). `lasting`: for a minute or longer.
 
     `cause`: `verdict`, `no-replica`, `check`, `too-few-replicas` or `old-answers`.
@@ -295,7 +295,7 @@ class Failure(TypedDict):
     lasting: bool
 
 
-class Application(TypedDict):
+class ApplicationRow(TypedDict):
     """`service`: `serving`, `failing` or `unverified`. `checks_passed`: host, cluster and certificate of each check that has ever passed."""
 
     name: str
@@ -304,23 +304,23 @@ class Application(TypedDict):
     floor: int
     ready: int
     wanted: int
-    clusters: list[Place]
-    records: list[Record]
+    clusters: list[PlaceRow]
+    records: list[RecordRow]
     fences: list[Details]
     unread: NotRequired[list[str]]
     torn: NotRequired[str]
     placement: NotRequired[Details]
     owed: NotRequired[list[Owed]]
-    intended: NotRequired[Intended | None]
+    intended: NotRequired[IntendedRow | None]
     service: NotRequired[str]
     service_reason: NotRequired[str]
-    failures: NotRequired[list[Failure]]
+    failures: NotRequired[list[FailureRow]]
     checks_passed: NotRequired[list[list[str]]]
     stopped: NotRequired[bool]
     """It was deployed with `replicas: 0`. Also true during the deploys that stop it and start it again."""
 
 
-class Difference(TypedDict):
+class DifferenceRow(TypedDict):
     """`failing`: clusters that get clients and do not serve them."""
 
     code: str
@@ -332,7 +332,7 @@ class Difference(TypedDict):
     since: str
 
 
-class Unlisted(TypedDict):
+class UnlistedRow(TypedDict):
     """A workload that no application lists. `application`: one that has workloads in its namespace."""
 
     application: str
@@ -340,7 +340,7 @@ class Unlisted(TypedDict):
     clusters: list[str]
 
 
-class Move(TypedDict):
+class MoveRow(TypedDict):
     """A domain that runs have moved applications away from, until its failback.
 
     `used_again`: later runs have sent the clients of all these applications to its clusters again. `keep_running`: the
@@ -358,7 +358,7 @@ class Move(TypedDict):
     had_failed: NotRequired[bool]
 
 
-class Vantage(TypedDict):
+class VantageRow(TypedDict):
     name: str
     region: str | None
     controller: bool
@@ -379,7 +379,7 @@ class Server(TypedDict):
     differs_since: NotRequired[str | None]
 
 
-class Zone(TypedDict):
+class ZoneRow(TypedDict):
     name: str
     readable: bool
     error: str
@@ -394,13 +394,13 @@ class Zone(TypedDict):
     old_answers_until: NotRequired[str | None]
 
 
-class Preparation(TypedDict):
+class PreparationRow(TypedDict):
     domain: str
     replicas: int
     ready: int
 
 
-class Run(TypedDict):
+class RunRow(TypedDict):
     id: str
     run_kind: str
     domain: str
@@ -416,7 +416,7 @@ class Run(TypedDict):
     epoch: int
     changes: int
     changes_done: int
-    halted: Refusal | None
+    halted: RefusalRow | None
     sentence: str
     waits_for: str
     gives_way_to: str
@@ -425,7 +425,7 @@ class Run(TypedDict):
     silent_servers: list[str]
 
 
-class Schedule(TypedDict):
+class ScheduleRow(TypedDict):
     name: str
     job: str
     next: str | None
@@ -434,7 +434,7 @@ class Schedule(TypedDict):
     at: str | None
 
 
-class Notifier(TypedDict):
+class NotifierRow(TypedDict):
     """`waiting`: messages that its receiver has not accepted yet. `trouble`: why the last attempt failed, or would."""
 
     name: str
@@ -461,33 +461,33 @@ class Status(TypedDict):
     policy_problems: list[str]
     leader: Leader
     doubt: str
-    pause: Pause | None
-    cordons: list[Cordon]
-    freeze: Freeze | None
-    warm_up: WarmUp | None
-    alerts: list[Alert]
+    pause: PauseRow | None
+    cordons: list[CordonRow]
+    freeze: FreezeRow | None
+    warm_up: WarmUpRow | None
+    alerts: list[AlertRow]
     notices: NotRequired[list[Notice]]
-    refusals: list[Refusal]
+    refusals: list[RefusalRow]
     recommendations: list[Recommendation]
-    clusters: list[Cluster]
-    applications: list[Application]
-    databases: NotRequired[list[Database]]
+    clusters: list[ClusterRow]
+    applications: list[ApplicationRow]
+    databases: NotRequired[list[DatabaseRow]]
     drills: NotRequired[Drills]
-    differences: NotRequired[list[Difference]]
-    unlisted: NotRequired[list[Unlisted]]
-    moves: NotRequired[list[Move]]
+    differences: NotRequired[list[DifferenceRow]]
+    unlisted: NotRequired[list[UnlistedRow]]
+    moves: NotRequired[list[MoveRow]]
     owed: NotRequired[list[Owed]]
     survivability: Details | None
-    vantages: list[Vantage]
-    zones: list[Zone]
-    preparations: NotRequired[list[Preparation]]
-    runs: list[Run]
-    schedules: list[Schedule]
-    notifiers: NotRequired[list[Notifier]]
-    controllers: NotRequired[list[Controller]]
+    vantages: list[VantageRow]
+    zones: list[ZoneRow]
+    preparations: NotRequired[list[PreparationRow]]
+    runs: list[RunRow]
+    schedules: list[ScheduleRow]
+    notifiers: NotRequired[list[NotifierRow]]
+    controllers: NotRequired[list[ControllerRow]]
     detached: NotRequired[bool]
     attach_failure: NotRequired[str]
     fences: NotRequired[Fences]
-    members: NotRequired[list[Member]]
+    members: NotRequired[list[EtcdMemberRow]]
     volumes: NotRequired[list[Volume]]
     outlook: NotRequired[Details | None]

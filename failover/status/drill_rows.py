@@ -3,7 +3,7 @@
 from typing import NotRequired, TypedDict
 
 
-class Played(TypedDict):
+class PlayedDrill(TypedDict):
     """One drill that was begun, refused or missed. `outcome`: None while it is under way; `sentence` then says what it does."""
 
     id: str
@@ -20,7 +20,7 @@ class Played(TypedDict):
     """Of a stranded drill whose move is closed: the applications in which changes of its drain still stand."""
 
 
-class Drill(TypedDict):
+class DrillRow(TypedDict):
     """A Drill of the policy. `next`: None if only people start it. `unplayed`: how many of the last were refused or missed."""
 
     name: str
@@ -28,8 +28,8 @@ class Drill(TypedDict):
     suspended: bool
     next: str | None
     next_domain: str
-    last: Played | None
-    last_played: Played | None
+    last: PlayedDrill | None
+    last_played: PlayedDrill | None
     last_success_at: str | None
     unplayed: int
 
@@ -49,7 +49,7 @@ class Measurement(TypedDict):
     kept: bool | None
 
 
-class Promise(TypedDict):
+class ObjectiveRow(TypedDict):
     """`kind`: `rto` of an application, or `rpo` of a database. `measured`: the latest of each source."""
 
     kind: str
@@ -86,11 +86,11 @@ class Drills(TypedDict):
     `stranded`: they have ended, and not failed back. `recent`: they have ended lately. `incident`: the latest that was measured.
     """
 
-    schedule: list[Drill]
-    under_way: Played | None
+    schedule: list[DrillRow]
+    under_way: PlayedDrill | None
     holds_away: str
-    stranded: list[Played]
-    recent: list[Played]
-    promises: list[Promise]
+    stranded: list[PlayedDrill]
+    recent: list[PlayedDrill]
+    promises: list[ObjectiveRow]
     incident: Incident | None
     too_short: list[Allowance]

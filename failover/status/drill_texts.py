@@ -1,28 +1,28 @@
 """The words about drills and promised times that `failover status` and the live page share."""
 
-from failover.status.drill_rows import Drill, Promise
+from failover.status.drill_rows import DrillRow, ObjectiveRow
 from failover.status.times import ago
 
 
-def next_text(drill: Drill) -> str:
+def next_text(drill: DrillRow) -> str:
     due = f"{drill['next'][:16].replace('T', ' ')} UTC" if drill["next"] else "by hand"
     return f"{drill['next_domain']}, {'suspended' if drill['suspended'] else due}"
 
 
-def last_text(drill: Drill, now: float) -> str:
+def last_text(drill: DrillRow, now: float) -> str:
     last = drill["last"]
     return f"{last['outcome']} {ago(last['ended_at'], now)} ago: {last['sentence']}" if last else "-"
 
 
-def success_text(drill: Drill, now: float) -> str:
+def success_text(drill: DrillRow, now: float) -> str:
     return f"{ago(drill['last_success_at'], now)} ago" if drill["last_success_at"] else "none"
 
 
-def promised_text(promise: Promise) -> str:
+def promised_text(promise: ObjectiveRow) -> str:
     return "-" if promise["promised_s"] is None else f"{promise['kind']} {promise['promised_s']:g} s"
 
 
-def measured_text(promise: Promise, source: str) -> str:
+def measured_text(promise: ObjectiveRow, source: str) -> str:
     """`41 s + 12 s predicted`; "-" if that source has not measured it."""
     one = next((one for one in promise["measured"] if one["source"] == source), None)
     if one is None or one["seconds"] is None:
@@ -33,5 +33,5 @@ def measured_text(promise: Promise, source: str) -> str:
     )
 
 
-def is_broken(promise: Promise) -> bool:
+def is_broken(promise: ObjectiveRow) -> bool:
     return any(one["kept"] is False for one in promise["measured"])

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from failover.model.checks import Service
+from failover.model.checks import ServiceState
 from failover.model.text import capitalised, counted, some
 from failover.status.condition import Condition, Rank
 from failover.status.document import Status
@@ -87,7 +87,7 @@ def _well(status: Status) -> str:
 def _counts(status: Status) -> tuple[int, str]:
     """How many applications are seen to serve, and a clause that counts the others: `; 2 applications are unverified`."""
     states = [one.get("service") for one in status["applications"] if not one.get("stopped")]
-    serving = states.count(Service.SERVING)
+    serving = states.count(ServiceState.SERVING)
     if not (others := len(states) - serving):
         return serving, ""
     return serving, f"; {counted(others, 'application')} {'is' if others == 1 else 'are'} unverified"

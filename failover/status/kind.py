@@ -43,7 +43,7 @@ class Rank(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
+class ConditionKind:
     """One row of `table.TABLE`. Severity, rank, place and summary are defaults that a detector may override."""
 
     severity: Severity

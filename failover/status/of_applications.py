@@ -9,8 +9,8 @@ from failover.model.owned_names import moved_by_others
 from failover.model.schedule import CHECKS
 from failover.model.text import counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
-from failover.status.document import Application, Difference, Schedule, Starved, Status
-from failover.status.outages import OPEN, Outage
+from failover.status.document import ApplicationRow, DifferenceRow, ScheduleRow, StarvedRow, Status
+from failover.status.outages import OPEN, OutagePlace
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
 
@@ -30,7 +30,7 @@ _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z
 MENDED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas", "name-lacks")
 
 
-def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
+def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """A dead address is one condition for each cluster, however many names hold it. The outage of a lost cluster tells the rest."""
     differences, lost = (
         status.get("differences", ()),
@@ -38,7 +38,7 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
     )
     yield from (_paging_when_lasting(status, one) for one in differences if one["code"] in PAGE_WHEN_LASTING)
     differences = [one for one in differences if one["code"] not in PAGE_WHEN_LASTING]
-    dead: dict[str, list[Difference]] = {}
+    dead: dict[str, list[DifferenceRow]] = {}
     for one in sorted(differences, key=lambda one: not _is_dropped(one)):
         for cluster in one["failing"]:
             dead.setdefault(cluster, []).append(one)
@@ -80,7 +80,7 @@ def of_differences(status: Status, found: list[Outage]) -> Iterator[Condition]:
         )
 
 
-def _only_awaits_failback(status: Status, difference: Difference) -> bool:
+def _only_awaits_failback(status: Status, difference: DifferenceRow) -> bool:
     """Whether all clusters that the application has left serve again. Nobody may expect that of a drained one before its failback."""
     serving = {one["name"] for one in status["clusters"] if one["serves"]}
     moves = [one for one in status.get("moves", ()) if difference["application"] in one["applications"]]
@@ -95,7 +95,7 @@ def _only_awaits_failback(status: Status, difference: Difference) -> bool:
     )
 
 
-def _paging_when_lasting(status: Status, difference: Difference) -> Condition:
+def _paging_when_lasting(status: Status, difference: DifferenceRow) -> Condition:
     """It pages after `FAILING_S`, once every inventory that may have shown it has been replaced by a newer one."""
     since = seconds_of(difference["since"])
     confirmed = all(
@@ -113,7 +113,7 @@ def _paging_when_lasting(status: Status, difference: Difference) -> Condition:
     )
 
 
-def _is_dropped(difference: Difference) -> bool:
+def _is_dropped(difference: DifferenceRow) -> bool:
     """Its name has left the policy. No run takes a dead address out of it, so the outage does not tell of it."""
     return difference["command"].startswith(RELEASE_COMMAND)
 
@@ -148,7 +148,7 @@ def of_clients(status: Status) -> Iterator[Condition]:
         yield Condition.of("no-names", name, sentence=moved_by_others(name))
 
 
-def of_set_back(status: Status, found: list[Outage]) -> Iterator[Condition]:
+def of_set_back(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Replicas that a run had set, until somebody else set their number back. Those that replaced lost ones need a person."""
     lost = any(not one.idle for one in found)
     answers = list(_open_answers(status)) if lost else []
@@ -224,7 +224,7 @@ def of_replicas(status: Status) -> Iterator[Condition]:
 
 
 def _too_few_for_their_clients(
-    status: Status, item: Application, starved: list[Starved], *, running: bool
+    status: Status, item: ApplicationRow, starved: list[StarvedRow], *, running: bool
 ) -> Condition:
     """It offers a `sync` or a rebalancing only if that would change something."""
     name, intended = item["name"], item.get("intended")
@@ -256,7 +256,7 @@ def _failed_back_since(status: Status, at: str | None) -> bool:
     return any(seconds_of(end) > seconds_of(at) for end in ends)
 
 
-def _is_past(status: Status, job: Schedule) -> bool:
+def _is_past(status: Status, job: ScheduleRow) -> bool:
     """Whether the result of a scheduled job says nothing about the present.
 
     The calendar repeats a check until it passes, so one that was only missed needs nobody. It repeats no suspended job, and none
@@ -268,7 +268,7 @@ def _is_past(status: Status, job: Schedule) -> bool:
     return changes and abs(seconds_of(status["at"]) - seconds_of(job.get("at"))) >= MISSED_JOB_PAGES_S
 
 
-def of_promises(status: Status, found: list[Outage]) -> Iterator[Condition]:
+def of_promises(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Promises of the policy (`survives`) that the loss of a domain would break, and scheduled jobs that did not succeed."""
     asked = status.get("survivability") or {}
     outdated = _failed_back_since(status, asked.get("at"))

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from failover.model.text import capitalised, counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
-from failover.status.document import Application, Cluster, Pause, Run, Status
+from failover.status.document import ApplicationRow, ClusterRow, PauseRow, RunRow, Status
 from failover.status.of_members import copy_trouble
 from failover.status.outages import MOVES_AWAY, OPEN, domains_of
 from failover.status.table import UNLISTED_NOTICE
@@ -24,17 +24,17 @@ AWAITS_PROBES = ("warm-up", "stale-evidence", "still-serving")
 RESUME = ("failover resume",)
 
 
-def paused_by(pause: Pause) -> str:
+def paused_by(pause: PauseRow) -> str:
     """`by ada@desk since 2026-01-01 16:49:03 UTC: drill`."""
     return f"by {pause['by']} since {pause['at'][:19].replace('T', ' ')} UTC{because(pause)}"
 
 
-def because(said: Pause) -> str:
+def because(said: PauseRow) -> str:
     """`: reason`, or nothing where none was given."""
     return f": {said['reason']}" if said["reason"] else ""
 
 
-def progress_of(run: Run) -> str:
+def progress_of(run: RunRow) -> str:
     return f"{run['changes_done']} of {run['changes']} changes done"
 
 
@@ -152,7 +152,7 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
             )
 
 
-def _needs_a_person(status: Status, run: Run, now: float) -> bool:
+def _needs_a_person(status: Status, run: RunRow, now: float) -> bool:
     """Whether an incomplete run pages.
 
     A person's command has just told that person. It pages once clients fail, or after the clusters had time to show whether
@@ -167,13 +167,13 @@ def _needs_a_person(status: Status, run: Run, now: float) -> bool:
     return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_mended(status, run))
 
 
-def _has_its_replicas(application: Application) -> bool:
+def _has_its_replicas(application: ApplicationRow) -> bool:
     intended = application.get("intended")
     wanted = max(application["wanted"], intended["replicas"] if intended else 0)
     return application["ready"] >= wanted and not application.get("unread")
 
 
-def _supersedes(later: Run, run: Run) -> bool:
+def _supersedes(later: RunRow, run: RunRow) -> bool:
     """Whether a later run has taken on an application of an incomplete run, or has brought home what a failback left out."""
     if (run["run_kind"], later["run_kind"], later["state"]) == ("failback", "failback", "done") and later[
         "domain"
@@ -184,17 +184,17 @@ def _supersedes(later: Run, run: Run) -> bool:
     )
 
 
-def _title(run: Run) -> str:
+def _title(run: RunRow) -> str:
     """For example `evacuation of region/north`."""
     return f"{run['run_kind']} of {run['domain']}"
 
 
-def _was_left(cluster: Cluster, run: Run) -> bool:
+def _was_left(cluster: ClusterRow, run: RunRow) -> bool:
     """Whether the run moved away from this cluster. When it answers again, it has no fresh inventory at first."""
     return run["run_kind"] in MOVES_AWAY and run["domain"] in domains_of(cluster)
 
 
-def _is_mended(status: Status, run: Run) -> bool:
+def _is_mended(status: Status, run: RunRow) -> bool:
     """Whether later inventories show that the applications of an incomplete run lack nothing any more.
 
     An incomplete drain or deletion leaves too much rather than too little, so it never counts as mended.
@@ -233,18 +233,18 @@ def _has_one_writer(status: Status, name: str) -> bool:
     )
 
 
-def _is_unread(run: Run, now: float) -> bool:
+def _is_unread(run: RunRow, now: float) -> bool:
     """Whether the differences that a deploy or a sync has left may not have been read yet."""
     return run["run_kind"] in ("deploy", "sync") and now - seconds_of(run["closed_at"]) < READ_S
 
 
-def _is_incomplete(run: Run) -> bool:
+def _is_incomplete(run: RunRow) -> bool:
     """A person's run that changed nothing has told that person."""
     failed = run["state"] == "failed" and run["actor"] == "automation"
     return run["run_kind"] != "preparation" and (failed or "partial" in (run["state"], run.get("outcome")))
 
 
-def _waiting(run: Run) -> Condition:
+def _waiting(run: RunRow) -> Condition:
     what, name, why = _title(run), run["id"], run["halted"]
     passes = why is not None and why["code"] in AWAITS_PROBES
     if run["state"] == "halted":
@@ -262,7 +262,7 @@ def _waiting(run: Run) -> Condition:
     )
 
 
-def _running(run: Run, *, carried_on: bool) -> Condition:
+def _running(run: RunRow, *, carried_on: bool) -> Condition:
     what, progress = _title(run), progress_of(run)
     if not carried_on:
         sentence = f"The {what} stopped at {run['changes_done']} of {run['changes']} changes. A new controller continues it; without one:"

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from failover.model.text import some
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
-from failover.status.document import Failure, Status
+from failover.status.document import FailureRow, Status
 
 TOLD_OTHERWISE = ("verdict", "no-replica")
 """`loss`, `dead-address` and `no-replicas` tell of failures with these causes."""
@@ -35,7 +35,7 @@ def of_failing_clients(status: Status) -> Iterator[Condition]:
         )
 
 
-def _sentence(failure: Failure) -> str:
+def _sentence(failure: FailureRow) -> str:
     if failure["cause"] == ENDS_BY_ITSELF:
         return f"Resolvers still send some to {failure['cluster']}, until the old TTL has passed."
     return (

@@ -5,12 +5,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from failover.model.fitness import CLUSTER, DATABASE, NOTIFIER, ZONE
 from failover.model.text import capitalised, some
 from failover.status.condition import DEFAULT, Condition, Severity
-from failover.status.document import Controller, Lack, Status
+from failover.status.document import ControllerRow, LackRow, Status
 
 USED = (ZONE, CLUSTER, DATABASE, NOTIFIER)
 
 
-def name_of(controller: Controller) -> str:
+def name_of(controller: ControllerRow) -> str:
     return controller["vantage"] or controller["holder"]
 
 
@@ -42,7 +42,7 @@ def of_fitness(status: Status) -> Iterator[Condition]:
             yield _condition(name, f"controller {name} cannot use", own)
 
 
-def _is_told(lack: Lack, told: Mapping[tuple[str, str], bool]) -> bool:
+def _is_told(lack: LackRow, told: Mapping[tuple[str, str], bool]) -> bool:
     """A warning about the acting controller's certificate does not stand for one of a standby that pages."""
     return _target(lack) in told and told[_target(lack)] >= lack.get("pages", False)
 
@@ -62,11 +62,11 @@ def standby_problems(status: Status) -> Iterator[str]:
             yield f"{who} has not shown yet that it could act"
 
 
-def _target(lack: Lack) -> tuple[str, str]:
+def _target(lack: LackRow) -> tuple[str, str]:
     return (lack["kind"], lack["name"])
 
 
-def _condition(subject: str, cannot_use: str, lacks: Sequence[Lack]) -> Condition:
+def _condition(subject: str, cannot_use: str, lacks: Sequence[LackRow]) -> Condition:
     unusable = [one for one in lacks if one["kind"] in USED]
     urgent_first = sorted(lacks, key=lambda one: not one.get("pages"))
     others = [f"controller {subject}: {one['sentence']}" for one in urgent_first if one["kind"] not in USED]

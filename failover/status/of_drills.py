@@ -6,7 +6,7 @@ from dataclasses import replace
 from failover.model.drills import DRILL_PREFIX, DrillOutcome, How
 from failover.status.condition import DEFAULT, Condition, Severity, Shown
 from failover.status.document import Status
-from failover.status.drill_rows import Drill, Drills, Played
+from failover.status.drill_rows import DrillRow, Drills, PlayedDrill
 
 UNPLAYED_MAX = 2
 NAMED = 3
@@ -36,7 +36,7 @@ def of_drills(status: Status) -> Iterator[Condition]:
     yield from _of_promises(drills)
 
 
-def _of_the_past(drill: Drill, stranded: set[str]) -> Iterator[Condition]:
+def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
     name, played, last = drill["name"], drill["last_played"], drill["last"]
     if played is not None and played["outcome"] != DrillOutcome.PASSED:
         command = f"failover drill report {played['id']}"
@@ -87,7 +87,7 @@ def _first(sentences: list[str]) -> str:
     return "; ".join(sentences[:NAMED]) + f"; and {len(sentences) - NAMED} more" * (len(sentences) > NAMED)
 
 
-def _is_undone_by(drill: Played, condition: Condition) -> bool:
+def _is_undone_by(drill: PlayedDrill, condition: Condition) -> bool:
     """Whether a drain leaves this kind of drift, and the drill has drained this application."""
     syncs = (
         {(f"failover sync {name}",) for name in drill["applications"]} if condition.code in OF_A_DRAIN else ()

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from failover.model.text import capitalised, some, without_name
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
-from failover.status.document import Alert, Cluster, Status
-from failover.status.outages import Outage, failed_before_takeover, reachable
+from failover.status.document import AlertRow, ClusterRow, Status
+from failover.status.outages import OutagePlace, failed_before_takeover, reachable
 from failover.status.slow_clusters import badly_served
 from failover.status.table import TABLE, kind_of
 from failover.status.times import ago, inspected_at, is_current, seconds_of
@@ -129,11 +129,11 @@ def _starts_for_the_first_time(status: Status) -> bool:
     return warm is not None and warm["cause"] in FIRST_CAUSES and not before
 
 
-def _is_overdue(status: Status, cluster: Cluster) -> bool:
+def _is_overdue(status: Status, cluster: ClusterRow) -> bool:
     return _unknown_for_s(status, cluster) >= NOT_JUDGED_S or failed_before_takeover(status, cluster)
 
 
-def _unknown_for_s(status: Status, cluster: Cluster) -> float:
+def _unknown_for_s(status: Status, cluster: ClusterRow) -> float:
     """Seconds since the cluster was last seen to serve, or else got its verdict; 0 for one that was never judged."""
     since = cluster.get("unserved_since") or cluster["since"]
     return seconds_of(status["at"]) - seconds_of(since) if since else 0.0
@@ -165,19 +165,19 @@ def of_slow_clusters(status: Status) -> Iterator[Condition]:
         )
 
 
-def _subjects(item: Alert) -> str:
+def _subjects(item: AlertRow) -> str:
     also = len(item.get("also", ()))
     return f"{item['subject']} (and {also} more)" if also else item["subject"]
 
 
-def _is_blind_spot(item: Alert) -> bool:
+def _is_blind_spot(item: AlertRow) -> bool:
     """`loss-unseen` has no remedy where the vantages that are away were lost with their region."""
     return bool(item.get("remedy")) or item["code"] == "loss-unseen"
 
 
 def of_blind_spots(status: Status) -> Iterator[Condition]:
     """Alerts with a remedy. The first of each kind names the others, so that all fit a screen."""
-    kinds: dict[str, list[Alert]] = {}
+    kinds: dict[str, list[AlertRow]] = {}
     for item in status["alerts"]:
         if _is_blind_spot(item) and kind_of(item["code"]).as_alert is not None:
             kinds.setdefault(item["code"], []).append(item)
@@ -203,7 +203,7 @@ def of_blind_spots(status: Status) -> Iterator[Condition]:
             )
 
 
-def of_alerts(status: Status, found: list[Outage]) -> Iterator[Condition]:
+def of_alerts(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """The other alerts, and vantages that are away, without the consequences of an outage.
 
     None of them claims the headline: the verdict or the blind spot with the same code does that.
@@ -212,7 +212,7 @@ def of_alerts(status: Status, found: list[Outage]) -> Iterator[Condition]:
     regions = {item["region"] for item in status["clusters"] if item["name"] in lost}
     expected = lost | {item["name"] for item in status["vantages"] if item["region"] in regions}
     reached = {item["name"] for item in status["clusters"] if item.get("reached")}
-    kinds: dict[str, list[Alert]] = {}
+    kinds: dict[str, list[AlertRow]] = {}
     for item in status["alerts"]:
         place = item["subject"].rpartition("@")[2]
         if item["code"] == "unknown" and place in reached:

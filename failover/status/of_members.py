@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from failover.model.store_member import LEFT_BEHIND
 from failover.model.text import capitalised, short_duration
 from failover.status.condition import DEFAULT, Condition, Rank
-from failover.status.document import Member, Status
+from failover.status.document import EtcdMemberRow, Status
 from failover.status.of_space import FOR_QUOTA, quota_of
 
 RUNBOOK = "runbooks/store-without-quorum.md"
@@ -50,7 +50,7 @@ def of_store(status: Status, now: float) -> Iterator[Condition]:
             yield Condition.of("standby", name, state=state)
 
 
-def _of_member(status: Status, member: Member, sentence: str) -> Condition:
+def _of_member(status: Status, member: EtcdMemberRow, sentence: str) -> Condition:
     """`failover install` names a member and its controller after their cluster."""
     name, rank = member["name"], DEFAULT
     summary = f"etcd's member {name or member['address']} does not serve" if member["trouble"] else sentence
@@ -73,12 +73,12 @@ def _of_member(status: Status, member: Member, sentence: str) -> Condition:
     return Condition.of("store-member", member["address"], sentence=sentence, rank=rank, summary=summary)
 
 
-def _can_lose_another(members: Sequence[Member]) -> bool:
+def _can_lose_another(members: Sequence[EtcdMemberRow]) -> bool:
     voters = max(one["voters"] for one in members)
     return voters - sum(bool(one["trouble"]) for one in members) - 1 > voters // 2
 
 
-def member_warnings(members: Sequence[Member]) -> Iterator[tuple[str, str]]:
+def member_warnings(members: Sequence[EtcdMemberRow]) -> Iterator[tuple[str, str]]:
     """(address, sentence) for each member that does not serve or is nearly full."""
     for one in members:
         name = f"etcd's member {one['name'] or one['address']}"
@@ -88,7 +88,7 @@ def member_warnings(members: Sequence[Member]) -> Iterator[tuple[str, str]]:
             yield one["address"], f"{name} uses {quota.share:.0%} of its quota. {FOR_QUOTA}"
 
 
-def layout_warnings(members: Sequence[Member], regions: Sequence[str]) -> Iterator[str]:
+def layout_warnings(members: Sequence[EtcdMemberRow], regions: Sequence[str]) -> Iterator[str]:
     """A member is taken to be in the region whose name its own name or address has."""
     voters = max((one["voters"] for one in members), default=0)
     if voters in (1, 2):
@@ -99,7 +99,7 @@ def layout_warnings(members: Sequence[Member], regions: Sequence[str]) -> Iterat
             yield f"etcd's members {', '.join(inside)} are in region {region}, so its loss ends the quorum"
 
 
-def _region_of(member: Member, regions: Sequence[str]) -> str:
+def _region_of(member: EtcdMemberRow, regions: Sequence[str]) -> str:
     return max(
         (one for one in regions if one in member["name"] or one in member["address"]), key=len, default=""
     )

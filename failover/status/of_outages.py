@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from failover.model.text import capitalised, some
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
-from failover.status.document import Move, Refusal, Status
+from failover.status.document import MoveRow, RefusalRow, Status
 from failover.status.of_automation import progress_of
 from failover.status.outages import (
     MOVED,
     NO_RUN_YET,
     OPEN,
-    Outage,
+    OutagePlace,
     failed_before_takeover,
     how_it_ended,
     names_wait,
@@ -29,7 +29,7 @@ OVERDUE_S = 30.0
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
 
 
-def of_losses(status: Status, found: list[Outage], now: float) -> Iterator[Condition]:
+def of_losses(status: Status, found: list[OutagePlace], now: float) -> Iterator[Condition]:
     """A confirmed loss pages for as long as it lasts, whatever was done about it. So does one whose confirmation is overdue."""
     since = {one["name"]: one["since"] for one in status["clusters"]}
     for outage in found:
@@ -54,7 +54,7 @@ def of_losses(status: Status, found: list[Outage], now: float) -> Iterator[Condi
         yield replace(loss, sentence=f"{loss.summary}. {doing}".strip())
 
 
-def _is_overdue(status: Status, outage: Outage) -> bool:
+def _is_overdue(status: Status, outage: OutagePlace) -> bool:
     """Whether clients still go to a cluster that has not served for much longer than a confirmation takes."""
     return bool(outage.published and not outage.application) and any(
         seconds_of(status["at"]) - seconds_of(since) >= one.get("confirm_s", 0.0) + OVERDUE_S
@@ -65,18 +65,18 @@ def _is_overdue(status: Status, outage: Outage) -> bool:
     )
 
 
-def _subject(outage: Outage) -> str:
+def _subject(outage: OutagePlace) -> str:
     return f"{outage.application}@{outage.clusters[0]}" if outage.application else outage.domain
 
 
-def _evacuate(outage: Outage) -> str:
+def _evacuate(outage: OutagePlace) -> str:
     """A cluster that serves other applications is drained of the one that fails."""
     if outage.application:
         return f"failover drain {outage.domain} --application {outage.application}"
     return f"failover evacuate {outage.domain}"
 
 
-def what_is_done(status: Status, outage: Outage) -> str:
+def what_is_done(status: Status, outage: OutagePlace) -> str:
     """What happens about an outage at the moment, as one sentence."""
     run = outage.run
     if "copy" in status["leader"] and status["leader"]["copy"]["trouble"]:
@@ -109,7 +109,7 @@ def what_is_done(status: Status, outage: Outage) -> str:
     return f"{NO_RUN_YET} `{_evacuate(outage)}` does not wait."
 
 
-def _failure(status: Status, outage: Outage) -> str:
+def _failure(status: Status, outage: OutagePlace) -> str:
     """The error of the last run, while automation waits before its next attempt; "" at other times."""
     run = outage.run
     waits = any(item["code"] == "retry-later" for item in refusals_of(status, outage))
@@ -118,7 +118,7 @@ def _failure(status: Status, outage: Outage) -> str:
     return run.get("missing") or run["sentence"]
 
 
-def _prepared(status: Status, outage: Outage) -> str:
+def _prepared(status: Status, outage: OutagePlace) -> str:
     """`; 4 replicas are being prepared elsewhere`, where some are."""
     number = sum(
         row["replicas"]
@@ -128,10 +128,10 @@ def _prepared(status: Status, outage: Outage) -> str:
     return f"; {number} replica{' is' if number == 1 else 's are'} being prepared elsewhere" if number else ""
 
 
-def of_refusals(status: Status, found: list[Outage]) -> Iterator[Condition]:
+def of_refusals(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Outages that automation must not handle, each with the rule that forbids it."""
     held = bool(status["pause"] or status["freeze"] or status["doubt"] or not is_current(status))
-    told: list[Refusal] = []
+    told: list[RefusalRow] = []
     for outage in found:
         if (
             not outage.over
@@ -154,7 +154,9 @@ def of_refusals(status: Status, found: list[Outage]) -> Iterator[Condition]:
         )
 
 
-def _not_moved(status: Status, outage: Outage, refusals: list[Refusal], *, held: bool) -> Iterator[Condition]:
+def _not_moved(
+    status: Status, outage: OutagePlace, refusals: list[RefusalRow], *, held: bool
+) -> Iterator[Condition]:
     reasons, codes = _reasons(status, refusals), {item["code"] for item in refusals}
     pages = outage.confirmed and not outage.unused and not (codes and codes <= EXPECTED)
     base = Condition.of("not-moved", _subject(outage), severity=DEFAULT if pages else Severity.WARN)
@@ -188,7 +190,7 @@ def _not_moved(status: Status, outage: Outage, refusals: list[Refusal], *, held:
         )
 
 
-def _cordons_in_the_way(status: Status, refusals: list[Refusal]) -> list[str]:
+def _cordons_in_the_way(status: Status, refusals: list[RefusalRow]) -> list[str]:
     """The cordons on clusters that serve, and that could take replicas for which there is no other place."""
     unplaced = {item["application"] for item in refusals if item["code"] == "no-target"}
     places = {
@@ -202,7 +204,7 @@ def _cordons_in_the_way(status: Status, refusals: list[Refusal]) -> list[str]:
     )
 
 
-def _reasons(status: Status, refusals: list[Refusal]) -> list[str]:
+def _reasons(status: Status, refusals: list[RefusalRow]) -> list[str]:
     """Each once: several applications may be refused in the same words."""
     found = (
         f"{item['application'] + ': ' if item['application'] else ''}{item['sentence']} (rule `{item['code']}`)"
@@ -302,7 +304,7 @@ def of_moves(status: Status, now: float) -> Iterator[Condition]:
             )
 
 
-def _left_by_drain(status: Status, move: Move) -> str:
+def _left_by_drain(status: Status, move: MoveRow) -> str:
     """`, except for blog`, where the DNS names of applications that a drain has left out still give its clusters."""
     staying = [
         one["name"]

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from failover.model.store_space import Fullness, Space, quota_space
 from failover.model.text import capitalised, some
 from failover.status.condition import Condition, Severity
-from failover.status.document import Member, Status
+from failover.status.document import EtcdMemberRow, Status
 
 FOR_VOLUME = "Enlarge it; in a cluster it is the claim data-failover-controller-0 in the namespace failover."
 RUNBOOK = ("failover runbook store-fills",)
@@ -19,7 +19,7 @@ def volumes_of(status: Status) -> dict[str, Space]:
     }
 
 
-def quota_of(member: Member) -> Space:
+def quota_of(member: EtcdMemberRow) -> Space:
     return quota_space(member["used_bytes"], member.get("in_use_bytes", 0), member["quota_bytes"])
 
 

@@ -1,10 +1,10 @@
 """Finds the clusters in which an application runs other replicas than its target, for every screen that shows replicas."""
 
 from failover.model.text import some
-from failover.status.document import Application, Status
+from failover.status.document import ApplicationRow, Status
 
 
-def off_target(status: Status, item: Application) -> dict[str, int]:
+def off_target(status: Status, item: ApplicationRow) -> dict[str, int]:
     """The intended replicas of each cluster that asks for another number. Without a difference there is none, as during a run."""
     intended = item.get("intended")
     if not intended or all(one["application"] != item["name"] for one in status.get("differences", ())):
@@ -17,7 +17,7 @@ def off_target(status: Status, item: Application) -> dict[str, int]:
     }
 
 
-def intended_beside_ready(status: Status, item: Application) -> str:
+def intended_beside_ready(status: Status, item: ApplicationRow) -> str:
     """`south-1 8 (4 intended)`; "" if every cluster is at its target."""
     found, ready = off_target(status, item), {one["cluster"]: one["ready"] for one in item["clusters"]}
     return (

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from failover.status.document import Application, Cluster, Place, Refusal, Run, Status
+from failover.status.document import ApplicationRow, ClusterRow, PlaceRow, RefusalRow, RunRow, Status
 from failover.status.times import ago, seconds_of
 
 NOT_SERVING = ("DOWN", "DATA_PLANE_DOWN", "ISOLATED")
@@ -14,7 +14,7 @@ OPEN = ("awaiting-approval", "running", "halted")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outage:
+class OutagePlace:
     """One place that does not serve clients.
 
     `domain`: as commands take it, e.g. `region/north`. `name`: as a sentence has it, e.g. `region north`.
@@ -27,7 +27,7 @@ class Outage:
     verdict: str
     confirmed: bool
     clusters: tuple[str, ...]
-    run: Run | None
+    run: RunRow | None
     over: bool
     published: tuple[str, ...] = ()
     application: str = ""
@@ -38,7 +38,7 @@ class Outage:
     """The application runs there, but DNS sends no client there, and this failure is not the reason. It warns, and does not page."""
 
 
-def domains_of(cluster: Cluster) -> list[str]:
+def domains_of(cluster: ClusterRow) -> list[str]:
     """A cluster and its ancestors, as commands name them."""
     return [
         f"provider/{cluster['provider']}",
@@ -48,7 +48,7 @@ def domains_of(cluster: Cluster) -> list[str]:
     ]
 
 
-def failed_before_takeover(status: Status, cluster: Cluster) -> bool:
+def failed_before_takeover(status: Status, cluster: ClusterRow) -> bool:
     """Whether a cluster with clients has never answered this controller, which has followed another one.
 
     Controllers that die one after the other would each begin to wait anew, so such a failure pages without a wait.
@@ -61,24 +61,24 @@ def failed_before_takeover(status: Status, cluster: Cluster) -> bool:
     )
 
 
-def reachable(cluster: Cluster) -> bool:
+def reachable(cluster: ClusterRow) -> bool:
     """Whether clients and probes have an address to go to."""
     return cluster.get("reachable", True)
 
 
-def verdict_shown(cluster: Cluster) -> str:
+def verdict_shown(cluster: ClusterRow) -> str:
     """Its verdict; SERVING where the vantages are too few for one, and those that report reach it."""
     return "SERVING" if cluster.get("reached") else cluster["verdict"]
 
 
-def how_it_ended(outage: Outage, now: float) -> str:
+def how_it_ended(outage: OutagePlace, now: float) -> str:
     """`was evacuated 3 min ago`, for an outage that is over."""
     if outage.run is None or outage.run["state"] != "done":
         return "runs nothing"
     return f"was {MOVED[outage.run['run_kind']]} {ago(outage.run['closed_at'], now)} ago"
 
 
-def outages(status: Status) -> list[Outage]:
+def outages(status: Status) -> list[OutagePlace]:
     """Every outage in the status: one for a whole region, else one a cluster, then those of single applications."""
     lost = [item for item in status["clusters"] if item["verdict"] in NOT_SERVING]
     found = []
@@ -91,7 +91,7 @@ def outages(status: Status) -> list[Outage]:
     return found + list(_of_applications(status, {item["name"] for item in lost}))
 
 
-def _outage(status: Status, domain: str, clusters: Sequence[Cluster]) -> Outage:
+def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> OutagePlace:
     names = tuple(item["name"] for item in clusters)
     hosted = [
         item
@@ -109,7 +109,7 @@ def _outage(status: Status, domain: str, clusters: Sequence[Cluster]) -> Outage:
         if item["name"] in dead
         or any(one["cluster"] in names and one.get("published") for one in item["clusters"])
     )
-    return Outage(
+    return OutagePlace(
         domain=domain,
         name=domain.replace("/", " "),
         verdict=clusters[0]["verdict"],
@@ -121,14 +121,14 @@ def _outage(status: Status, domain: str, clusters: Sequence[Cluster]) -> Outage:
     )
 
 
-def _of_applications(status: Status, lost: set[str]) -> Iterator[Outage]:
+def _of_applications(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
     """Applications that do not serve in a cluster that does."""
     clusters = {item["name"]: item for item in status["clusters"]}
     for item in status["applications"]:
         for one in item["clusters"]:
             if one["verdict"] in NOT_SERVING and one["cluster"] not in lost:
                 run = _latest_run(status, set(domains_of(clusters[one["cluster"]])), item["name"])
-                yield Outage(
+                yield OutagePlace(
                     domain=f"cluster/{one['cluster']}",
                     name=f"{item['name']} in {one['cluster']}",
                     verdict=one["verdict"],
@@ -143,7 +143,7 @@ def _of_applications(status: Status, lost: set[str]) -> Iterator[Outage]:
                 )
 
 
-def _is_unused(status: Status, application: Application, place: Place, run: Run | None) -> bool:
+def _is_unused(status: Status, application: ApplicationRow, place: PlaceRow, run: RunRow | None) -> bool:
     """For example a standby cluster in which somebody has started only one of the application's workloads."""
     steering = run is not None and run["run_kind"] == "steering" and run["state"] in OPEN
     return (
@@ -153,7 +153,7 @@ def _is_unused(status: Status, application: Application, place: Place, run: Run 
     )
 
 
-def _is_expected(status: Status, application: str, place: Place, run: Run | None) -> bool:
+def _is_expected(status: Status, application: str, place: PlaceRow, run: RunRow | None) -> bool:
     """Whether the probe of an application has to fail in a cluster: it does not run there, or its database's writer is elsewhere."""
     regions = {one["name"]: one["region"] for one in status["clusters"]}
     writers = (one["writer"] for one in status.get("databases", ()) if application in one["beside"])
@@ -176,7 +176,7 @@ def _is_expected(status: Status, application: str, place: Place, run: Run | None
     )
 
 
-def _is_steered_away(status: Status, application: str, place: Place) -> bool:
+def _is_steered_away(status: Status, application: str, place: PlaceRow) -> bool:
     return any(
         move["run_kind"] == "steering"
         and place["cluster"] in move["clusters"]
@@ -185,7 +185,7 @@ def _is_steered_away(status: Status, application: str, place: Place) -> bool:
     )
 
 
-def refusals_of(status: Status, outage: Outage) -> list[Refusal]:
+def refusals_of(status: Status, outage: OutagePlace) -> list[RefusalRow]:
     """The refusals that concern the outage's region. A status of an older version does not say which: then all do."""
     regions = {item["region"] for item in status["clusters"] if item["name"] in outage.clusters}
     return [
@@ -195,13 +195,13 @@ def refusals_of(status: Status, outage: Outage) -> list[Refusal]:
     ]
 
 
-def names_wait(status: Status, outage: Outage) -> bool:
+def names_wait(status: Status, outage: OutagePlace) -> bool:
     """Whether nothing but an unreadable zone keeps its address in the DNS names."""
     codes = {item["code"] for item in refusals_of(status, outage)}
     return bool(outage.published) and codes == {"zone-unreadable"}
 
 
-def _latest_run(status: Status, domains: set[str], application: str) -> Run | None:
+def _latest_run(status: Status, domains: set[str], application: str) -> RunRow | None:
     """The latest run that moved this application out of these domains; None after a failback."""
     for run in reversed(status["runs"]):
         if run["domain"] in domains and application in run["applications"]:
@@ -212,13 +212,13 @@ def _latest_run(status: Status, domains: set[str], application: str) -> Run | No
     return None
 
 
-def _moved(run: Run | None, application: Application) -> bool:
+def _moved(run: RunRow | None, application: ApplicationRow) -> bool:
     """Whether nothing is left to move: a run has done it, or enough replicas are ready elsewhere."""
     if run is not None and run["state"] in OPEN:
         return False
     return (run is not None and run["state"] == "done") or application["ready"] >= application["wanted"]
 
 
-def _foremost(runs: Sequence[Run]) -> Run | None:
+def _foremost(runs: Sequence[RunRow]) -> RunRow | None:
     """The run to speak of: an open one before one that has ended, then the latest."""
     return max(runs, key=lambda run: (run["state"] in OPEN, run["opened_at"]), default=None)

@@ -1,9 +1,9 @@
 """The text of a DNS name's row, for the terminal and the live page."""
 
-from failover.status.document import Record
+from failover.status.document import RecordRow
 
 
-def answers_of(record: Record) -> list[str]:
+def answers_of(record: RecordRow) -> list[str]:
     """Each value; where clients are divided by weights or members, with its share: `north-1 70 %`, `west-1 standby`."""
     shares = record.get("shares")
     if not shares:

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from failover.model.text import some
 from failover.model.verdict import VerdictKind
-from failover.status.document import Cluster, Place, Status
+from failover.status.document import ClusterRow, PlaceRow, Status
 from failover.status.outages import NOT_SERVING, domains_of
 from failover.status.times import seconds_of
 
@@ -77,7 +77,7 @@ def return_lacks(status: Status, domain: str, now: float, *, may_ack: bool) -> t
         others = moved.difference(name for name, _ in awaited)
         before = " (before that, a failback can return only the other applications)" if others else ""
         return f"once {some(dict.fromkeys(what for _, what in awaited), NAMED)}{before}", []
-    judged: list[tuple[str, Cluster | Place]] = [(one["name"], one) for one in clusters]
+    judged: list[tuple[str, ClusterRow | PlaceRow]] = [(one["name"], one) for one in clusters]
     judged += [
         (place["cluster"], place)
         for application in status["applications"]

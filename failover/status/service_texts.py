@@ -1,35 +1,35 @@
 """The words for whether an application serves its clients, shared by `status`, `explain`, the live page and the metrics."""
 
-from failover.model.checks import Service
+from failover.model.checks import ServiceState
 from failover.model.text import some
-from failover.status.document import Application, Place
+from failover.status.document import ApplicationRow, PlaceRow
 
 EMPTY = "empty"
 """The state of a cluster that is meant to run no replica of the application."""
-WORST_FIRST = (Service.FAILING, Service.UNVERIFIED, EMPTY, Service.SERVING)
+WORST_FIRST = (ServiceState.FAILING, ServiceState.UNVERIFIED, EMPTY, ServiceState.SERVING)
 NAMED_MAX = 3
 
 
-def service_of(row: Application | Place) -> str:
+def service_of(row: ApplicationRow | PlaceRow) -> str:
     """`serving`, `failing`, `unverified` or `empty`. The status of an earlier release has no evidence, so it is unverified."""
-    return str(row.get("service", Service.UNVERIFIED) or EMPTY)
+    return str(row.get("service", ServiceState.UNVERIFIED) or EMPTY)
 
 
-def is_failing(application: Application) -> bool:
-    return service_of(application) == Service.FAILING
+def is_failing(application: ApplicationRow) -> bool:
+    return service_of(application) == ServiceState.FAILING
 
 
-def has_exceptions(application: Application) -> bool:
+def has_exceptions(application: ApplicationRow) -> bool:
     """Whether one of its clusters is in another state than the application as a whole."""
     return any(service_of(one) != service_of(application) for one in application["clusters"])
 
 
-def clusters_text(application: Application) -> str:
+def clusters_text(application: ApplicationRow) -> str:
     """Its clusters by state, such as `south-1 failing; 2 serving`. Clusters that serve are counted, and the others named."""
     groups: dict[str, list[str]] = {state: [] for state in WORST_FIRST}
     for one in application["clusters"]:
         groups.setdefault(service_of(one), []).append(one["cluster"])
-    counted = (Service.SERVING,) if has_exceptions(application) else WORST_FIRST
+    counted = (ServiceState.SERVING,) if has_exceptions(application) else WORST_FIRST
     return "; ".join(
         f"{len(names) if state in counted else some(names, NAMED_MAX)} {state}"
         for state, names in groups.items()

@@ -5,7 +5,7 @@ To add a condition, add a row here and yield `Condition.of(code, subject, senten
 
 from collections.abc import Mapping
 
-from failover.status.kind import Kind, Rank, Severity, Shown
+from failover.status.kind import ConditionKind, Rank, Severity, Shown
 
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 TASK, NOTE, ALERT, NOWHERE = Shown.TASK, Shown.NOTE, Shown.ALERT, Shown.NOWHERE
@@ -13,18 +13,18 @@ BLIND_SPOT = "blind"
 """`counts_as` of conditions about something that the controller cannot see."""
 
 
-def _blind_spot(severity: Severity, summary: str) -> Kind:
-    return Kind(severity, Rank.BLIND, TASK, "something-unseen", summary, counts_as=BLIND_SPOT)
+def _blind_spot(severity: Severity, summary: str) -> ConditionKind:
+    return ConditionKind(severity, Rank.BLIND, TASK, "something-unseen", summary, counts_as=BLIND_SPOT)
 
 
-def _notice(runbook: str, *, counts_as: str) -> Kind:
-    return Kind(WARN, Rank.NONE, NOTE, runbook, counts_as=counts_as, present=False, notice=True)
+def _notice(runbook: str, *, counts_as: str) -> ConditionKind:
+    return ConditionKind(WARN, Rank.NONE, NOTE, runbook, counts_as=counts_as, present=False, notice=True)
 
 
-TABLE: Mapping[str, Kind] = {
+TABLE: Mapping[str, ConditionKind] = {
     # Controllers and their store
-    "no-controller": Kind(PAGE, Rank.NONE, NOWHERE, "controller-dead", counts_as="leader.lost"),
-    "doubt": Kind(
+    "no-controller": ConditionKind(PAGE, Rank.NONE, NOWHERE, "controller-dead", counts_as="leader.lost"),
+    "doubt": ConditionKind(
         PAGE,
         Rank.HELD,
         TASK,
@@ -32,7 +32,7 @@ TABLE: Mapping[str, Kind] = {
         "automation has stopped and waits for an operator to check the journal",
         counts_as="doubt",
     ),
-    "frozen": Kind(
+    "frozen": ConditionKind(
         PAGE,
         Rank.HELD,
         TASK,
@@ -41,17 +41,17 @@ TABLE: Mapping[str, Kind] = {
         counts_as="frozen",
         as_alert=None,
     ),
-    "paused": Kind(
+    "paused": ConditionKind(
         WARN, Rank.PAUSED, TASK, "automation-waits", "automation is paused until `failover resume`"
     ),
-    "warm-up": Kind(
+    "warm-up": ConditionKind(
         INFO,
         Rank.STARTING,
         NOWHERE,
         "automation-waits",
         "automation acts as soon as enough vantages report ({ready} of {quorum} vantages are ready)",
     ),
-    "journal": Kind(
+    "journal": ConditionKind(
         PAGE,
         Rank.JOURNAL,
         TASK,
@@ -59,7 +59,7 @@ TABLE: Mapping[str, Kind] = {
         "the journal cannot be written, so automation does nothing",
         counts_as="journal.trouble",
     ),
-    "disk-full": Kind(
+    "disk-full": ConditionKind(
         PAGE,
         Rank.DIFFERENCE,
         TASK,
@@ -68,7 +68,7 @@ TABLE: Mapping[str, Kind] = {
         counts_as="journal.reserve",
         present=False,
     ),
-    "policy-refused": Kind(
+    "policy-refused": ConditionKind(
         PAGE,
         Rank.DIFFERENCE,
         TASK,
@@ -77,8 +77,8 @@ TABLE: Mapping[str, Kind] = {
         counts_as="policy.refused",
         as_alert=None,
     ),
-    "read-later": Kind(INFO, Rank.NONE, NOTE, "something-unseen", counts_as=BLIND_SPOT),
-    "no-quorum": Kind(
+    "read-later": ConditionKind(INFO, Rank.NONE, NOTE, "something-unseen", counts_as=BLIND_SPOT),
+    "no-quorum": ConditionKind(
         PAGE,
         Rank.JOURNAL,
         TASK,
@@ -86,42 +86,48 @@ TABLE: Mapping[str, Kind] = {
         "the store cannot be written, so nothing is changed",
         counts_as="journal.trouble",
     ),
-    "detached": Kind(WARN, Rank.NONE, TASK, "store-without-quorum"),
-    "left-by-detach": Kind(PAGE, Rank.HELD, TASK, "store-without-quorum", "this controller was left behind"),
-    "volume-fills": Kind(WARN, Rank.BLIND, TASK, "store-fills"),
-    "quota-fills": Kind(WARN, Rank.BLIND, TASK, "store-fills"),
-    "store-member": Kind(WARN, Rank.BLIND, TASK, "store-without-quorum"),
-    "standby": Kind(WARN, Rank.BLIND, TASK, "store-without-quorum", "controller {subject} {state}"),
-    "controller-unfit": Kind(WARN, Rank.BLIND, TASK, "something-unseen"),
-    "notifier": Kind(WARN, Rank.BLIND, TASK, "notifier-fails", "messages do not reach notifier {subject}"),
-    "notifier-file": Kind(INFO, Rank.NONE, NOTE, "notifier-fails"),
+    "detached": ConditionKind(WARN, Rank.NONE, TASK, "store-without-quorum"),
+    "left-by-detach": ConditionKind(
+        PAGE, Rank.HELD, TASK, "store-without-quorum", "this controller was left behind"
+    ),
+    "volume-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
+    "quota-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
+    "store-member": ConditionKind(WARN, Rank.BLIND, TASK, "store-without-quorum"),
+    "standby": ConditionKind(WARN, Rank.BLIND, TASK, "store-without-quorum", "controller {subject} {state}"),
+    "controller-unfit": ConditionKind(WARN, Rank.BLIND, TASK, "something-unseen"),
+    "notifier": ConditionKind(
+        WARN, Rank.BLIND, TASK, "notifier-fails", "messages do not reach notifier {subject}"
+    ),
+    "notifier-file": ConditionKind(INFO, Rank.NONE, NOTE, "notifier-fails"),
     # Outages, and the way back
-    "loss": Kind(PAGE, Rank.OUTAGE, NOWHERE, "region-lost", "{place} is {state}", counts_as="loss"),
-    "down": Kind(PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None),
-    "data-plane-down": Kind(
+    "loss": ConditionKind(PAGE, Rank.OUTAGE, NOWHERE, "region-lost", "{place} is {state}", counts_as="loss"),
+    "down": ConditionKind(PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None),
+    "data-plane-down": ConditionKind(
         PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None
     ),
-    "isolated": Kind(PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None),
-    "not-moved": Kind(PAGE, Rank.NONE, TASK, "two-things-broken", counts_as="guard.refused"),
-    "refused": Kind(PAGE, Rank.NONE, TASK, "two-things-broken", counts_as="guard.refused"),
-    "recommended": Kind(WARN, Rank.NONE, TASK, "region-lost"),
-    "drained": Kind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
-    "moved": Kind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
-    "returned": Kind(INFO, Rank.MOVED, TASK, "failback", "{move} and waits for its failback"),
-    "held-down": Kind(INFO, Rank.NONE, NOWHERE, "failback", as_alert=NOWHERE),
+    "isolated": ConditionKind(
+        PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None
+    ),
+    "not-moved": ConditionKind(PAGE, Rank.NONE, TASK, "two-things-broken", counts_as="guard.refused"),
+    "refused": ConditionKind(PAGE, Rank.NONE, TASK, "two-things-broken", counts_as="guard.refused"),
+    "recommended": ConditionKind(WARN, Rank.NONE, TASK, "region-lost"),
+    "drained": ConditionKind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
+    "moved": ConditionKind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
+    "returned": ConditionKind(INFO, Rank.MOVED, TASK, "failback", "{move} and waits for its failback"),
+    "held-down": ConditionKind(INFO, Rank.NONE, NOWHERE, "failback", as_alert=NOWHERE),
     # Runs
-    "approval": Kind(
+    "approval": ConditionKind(
         PAGE, Rank.WAITS, TASK, "region-lost", "the {run} waits for approval", counts_as="run.opened"
     ),
-    "run-halted": Kind(
+    "run-halted": ConditionKind(
         PAGE, Rank.WAITS, TASK, "automation-waits", "the {run} is halted", counts_as="run.halted"
     ),
-    "moving": Kind(
+    "moving": ConditionKind(
         PAGE, Rank.RUNNING, NOWHERE, "region-lost", "{run}, {progress}", counts_as="run.opened", present=False
     ),
-    "running": Kind(INFO, Rank.RUNNING, NOWHERE, "planned-drain", "{run}, {progress}"),
-    "run-stopped": Kind(WARN, Rank.RUNNING, TASK, "controller-dead", "{run}, {progress}"),
-    "run-partial": Kind(
+    "running": ConditionKind(INFO, Rank.RUNNING, NOWHERE, "planned-drain", "{run}, {progress}"),
+    "run-stopped": ConditionKind(WARN, Rank.RUNNING, TASK, "controller-dead", "{run}, {progress}"),
+    "run-partial": ConditionKind(
         PAGE,
         Rank.NONE,
         NOTE,
@@ -130,9 +136,11 @@ TABLE: Mapping[str, Kind] = {
         counts_as="run.closed",
         present=False,
     ),
-    "schedule": Kind(PAGE, Rank.NONE, NOTE, "planned-drain", counts_as="schedule.finished", present=False),
+    "schedule": ConditionKind(
+        PAGE, Rank.NONE, NOTE, "planned-drain", counts_as="schedule.finished", present=False
+    ),
     # Verdicts that are neither healthy nor an outage
-    "intermittent": Kind(
+    "intermittent": ConditionKind(
         PAGE,
         Rank.FAILING,
         NOWHERE,
@@ -140,21 +148,21 @@ TABLE: Mapping[str, Kind] = {
         "{subject} fails again and again",
         counts_as="failing",
     ),
-    "control-plane-down": Kind(
+    "control-plane-down": ConditionKind(
         WARN,
         Rank.VERDICT,
         NOWHERE,
         "control-plane-lost",
         "the API server of {place} is down; clients are still served",
     ),
-    "control-plane-unknown": Kind(
+    "control-plane-unknown": ConditionKind(
         WARN,
         Rank.VERDICT,
         NOWHERE,
         "control-plane-lost",
         "the API server of {place} cannot be judged; clients are still served",
     ),
-    "path-problem": Kind(
+    "path-problem": ConditionKind(
         WARN,
         Rank.VERDICT,
         NOWHERE,
@@ -162,7 +170,7 @@ TABLE: Mapping[str, Kind] = {
         "vantages disagree about {place}, so automation waits",
         counts_as="failing",
     ),
-    "unknown": Kind(
+    "unknown": ConditionKind(
         WARN,
         Rank.VERDICT,
         NOWHERE,
@@ -170,23 +178,23 @@ TABLE: Mapping[str, Kind] = {
         "too few vantages report on {place} to judge it",
         counts_as=BLIND_SPOT,
     ),
-    "degraded": Kind(
+    "degraded": ConditionKind(
         WARN,
         Rank.VERDICT,
         NOWHERE,
         "planned-drain",
         "{place} is slow or returns errors, but still serves clients",
     ),
-    "not-judged": Kind(PAGE, Rank.NONE, TASK, "something-unseen", counts_as=BLIND_SPOT),
-    "lone-dissenter": Kind(PAGE, Rank.NONE, ALERT, "two-things-broken", counts_as="failing"),
-    "no-dissent": Kind(INFO, Rank.NONE, ALERT, "something-unseen", counts_as=BLIND_SPOT),
-    "badly-served": Kind(INFO, Rank.NONE, TASK, "planned-drain"),
+    "not-judged": ConditionKind(PAGE, Rank.NONE, TASK, "something-unseen", counts_as=BLIND_SPOT),
+    "lone-dissenter": ConditionKind(PAGE, Rank.NONE, ALERT, "two-things-broken", counts_as="failing"),
+    "no-dissent": ConditionKind(INFO, Rank.NONE, ALERT, "something-unseen", counts_as=BLIND_SPOT),
+    "badly-served": ConditionKind(INFO, Rank.NONE, TASK, "planned-drain"),
     # Blind spots: what the controller cannot see. `failover status` lists them in this order, so the worst is first.
     "loss-unseen": _blind_spot(WARN, "a loss could not be confirmed now, because too few vantages vote"),
     "cluster-unreadable": _blind_spot(WARN, "cluster {subjects} cannot be read, so it takes no replicas"),
     "application-unreadable": _blind_spot(WARN, "{subjects} cannot be read, so its state there is unknown"),
     "fence-missing": _blind_spot(PAGE, "{subjects} would not refuse a controller that no longer leads"),
-    "cluster-replaced": Kind(
+    "cluster-replaced": ConditionKind(
         PAGE,
         Rank.BLIND,
         TASK,
@@ -198,7 +206,9 @@ TABLE: Mapping[str, Kind] = {
     "key-unreadable": _blind_spot(WARN, "the key of DNS zone {subjects} cannot be read any more"),
     "credentials-end": _blind_spot(WARN, "the credentials for {subjects} end soon"),
     "zone-credentials-end": _blind_spot(WARN, "the credentials for DNS zone {subjects} end soon"),
-    "user-token-ends": Kind(WARN, Rank.NONE, NOTE, "rotate-credentials", "the token of user {subjects} ends"),
+    "user-token-ends": ConditionKind(
+        WARN, Rank.NONE, NOTE, "rotate-credentials", "the token of user {subjects} ends"
+    ),
     "same-cluster": _blind_spot(WARN, "cluster {subjects} is in the policy twice"),
     "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent"),
     "self-suspect": _blind_spot(WARN, "vantage {subjects} distrusts itself and has no vote"),
@@ -210,13 +220,15 @@ TABLE: Mapping[str, Kind] = {
     "vantage-claims": _blind_spot(WARN, "vantage {subjects} alone claims that the journal was replaced"),
     "vantage-clock": _blind_spot(WARN, "the clock of vantage {subjects} differs from the controller's"),
     "port-crowded": _blind_spot(WARN, "connections from {subjects} crowd the port for vantages"),
-    "vantage-cordoned": Kind(
+    "vantage-cordoned": ConditionKind(
         INFO, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=NOWHERE
     ),
     # DNS
-    "dead-address": Kind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
-    "still-answered": Kind(PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} is still answered with {cluster}"),
-    "zone-unreadable": Kind(
+    "dead-address": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
+    "still-answered": ConditionKind(
+        PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} is still answered with {cluster}"
+    ),
+    "zone-unreadable": ConditionKind(
         WARN,
         Rank.VERDICT,
         NOTE,
@@ -224,44 +236,46 @@ TABLE: Mapping[str, Kind] = {
         "DNS zone {subject} cannot be read",
         counts_as=BLIND_SPOT,
     ),
-    "name-server": Kind(PAGE, Rank.NONE, NOTE, "dns-refuses", counts_as="dns.server", present=False),
-    "unprobed-address": Kind(
+    "name-server": ConditionKind(PAGE, Rank.NONE, NOTE, "dns-refuses", counts_as="dns.server", present=False),
+    "unprobed-address": ConditionKind(
         INFO,
         Rank.DIFFERENCE,
         NOWHERE,
         "differences",
         "{subject} sends clients to an address that no probe checks",
     ),
-    "zone": Kind(INFO, Rank.NONE, NOTE, "dns-refuses"),
-    "no-names": Kind(INFO, Rank.NONE, NOTE, "dns-refuses"),
+    "zone": ConditionKind(INFO, Rank.NONE, NOTE, "dns-refuses"),
+    "no-names": ConditionKind(INFO, Rank.NONE, NOTE, "dns-refuses"),
     # Drift from the desired state. The summary is the first clause of the planner's sentence.
-    "name-deleted": Kind(PAGE, Rank.OUTAGE, TASK, "differences"),
-    "no-replicas": Kind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
-    "writer-runs-twice": Kind(PAGE, Rank.OUTAGE, TASK, "differences"),
-    "member-on": Kind(PAGE, Rank.DIFFERENCE, TASK, "differences"),
-    "not-deployed": Kind(INFO, Rank.DIFFERENCE, TASK, "differences"),
-    "name-missing": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "name-dropped": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "left-behind": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "name-lacks": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "name-holds": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "name-unwritable": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "workload-missing": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "workload-unlisted": Kind(INFO, Rank.NONE, NOTE, "differences"),
-    "newer-version": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "old-version": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "unproven-version": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "rollout-stopped": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "too-few-replicas": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "surplus-replicas": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "misplaced-replicas": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "stuck-replicas": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "torn": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "cron-job": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "event-consumer": Kind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "name-deleted": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
+    "no-replicas": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
+    "writer-runs-twice": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
+    "member-on": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "differences"),
+    "not-deployed": ConditionKind(INFO, Rank.DIFFERENCE, TASK, "differences"),
+    "name-missing": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "name-dropped": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "left-behind": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "name-lacks": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "name-holds": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "name-unwritable": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "workload-missing": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "workload-unlisted": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
+    "newer-version": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "old-version": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "unproven-version": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "rollout-stopped": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "too-few-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "surplus-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "misplaced-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "stuck-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "torn": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "cron-job": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "event-consumer": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
     # Replicas and capacity
-    "clients-fail": Kind(PAGE, Rank.OUTAGE, TASK, "clients-fail", "clients of {subject} fail{where}"),
-    "not-ready": Kind(
+    "clients-fail": ConditionKind(
+        PAGE, Rank.OUTAGE, TASK, "clients-fail", "clients of {subject} fail{where}"
+    ),
+    "not-ready": ConditionKind(
         WARN,
         Rank.REPLICAS,
         NOWHERE,
@@ -269,7 +283,7 @@ TABLE: Mapping[str, Kind] = {
         "{subject} has {ready} of {wanted} replicas ready",
         present=False,
     ),
-    "uneven": Kind(
+    "uneven": ConditionKind(
         WARN,
         Rank.REPLICAS,
         TASK,
@@ -277,34 +291,38 @@ TABLE: Mapping[str, Kind] = {
         "{subject} has too few ready replicas for the clients that its names send to {places}",
         present=False,
     ),
-    "cannot-start": Kind(INFO, Rank.NONE, NOTE, "not-enough-room", present=False),
-    "unclear-replicas": Kind(INFO, Rank.NONE, NOTE, "differences", present=False),
-    "owed": Kind(INFO, Rank.NONE, NOTE, "differences"),
-    "set-back": Kind(
+    "cannot-start": ConditionKind(INFO, Rank.NONE, NOTE, "not-enough-room", present=False),
+    "unclear-replicas": ConditionKind(INFO, Rank.NONE, NOTE, "differences", present=False),
+    "owed": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
+    "set-back": ConditionKind(
         PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="workload.taken-back", present=False
     ),
-    "promise": Kind(PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="survivability", present=False),
+    "promise": ConditionKind(
+        PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="survivability", present=False
+    ),
     # Databases. The planner writes the summary, and decides in each case whether it pages.
-    "no-writer": Kind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
-    "writer-stranded": Kind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
-    "two-writers": Kind(PAGE, Rank.OUTAGE, TASK, "old-writer-is-back", counts_as="database"),
-    "writer-name": Kind(PAGE, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "unfenced": Kind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),
-    "copy-diverged": Kind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),
-    "copy-behind": Kind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "member-not-ready": Kind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "database-unseen": Kind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
+    "no-writer": ConditionKind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
+    "writer-stranded": ConditionKind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
+    "two-writers": ConditionKind(PAGE, Rank.OUTAGE, TASK, "old-writer-is-back", counts_as="database"),
+    "writer-name": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
+    "unfenced": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),
+    "copy-diverged": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),
+    "copy-behind": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
+    "member-not-ready": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
+    "database-unseen": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
     # Drills and recovery objectives
-    "drill": Kind(INFO, Rank.RUNNING, NOTE, "drill", "drill {subject} of {domain} is under way"),
-    "drill-away": Kind(PAGE, Rank.WAITS, TASK, "drill", "drill {drill} has not brought {subject} home"),
-    "drill-failed": Kind(WARN, Rank.NONE, NOTE, "drill", present=False),
-    "drill-unplayed": Kind(
+    "drill": ConditionKind(INFO, Rank.RUNNING, NOTE, "drill", "drill {subject} of {domain} is under way"),
+    "drill-away": ConditionKind(
+        PAGE, Rank.WAITS, TASK, "drill", "drill {drill} has not brought {subject} home"
+    ),
+    "drill-failed": ConditionKind(WARN, Rank.NONE, NOTE, "drill", present=False),
+    "drill-unplayed": ConditionKind(
         WARN, Rank.NONE, NOTE, "drill", "drill {subject} was not played the last {times} times", present=False
     ),
-    "promise-missed": Kind(
+    "promise-missed": ConditionKind(
         WARN, Rank.NONE, NOTE, "drill", "The loss of {domain} on {day} broke a promise", present=False
     ),
-    "promise-too-short": Kind(
+    "promise-too-short": ConditionKind(
         WARN, Rank.NONE, NOTE, "drill", "A promised rto is shorter than a failover takes", present=False
     ),
     # Notices: recent events in one controller. They describe the past, so they never page.
@@ -321,7 +339,7 @@ TABLE: Mapping[str, Kind] = {
     "window.failed": _notice("planned-drain", counts_as="window.failed"),
 }
 
-UNLISTED = Kind(WARN, Rank.DIFFERENCE, TASK, "something-unseen", counts_as=BLIND_SPOT)
+UNLISTED = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "something-unseen", counts_as=BLIND_SPOT)
 """The row for a code that only a newer controller knows. Its condition is still shown, and still counts."""
 UNLISTED_NOTICE = _notice(UNLISTED.runbook, counts_as=UNLISTED.counts_as)
 """The severity, rank and place of a notice that only a newer controller knows."""
@@ -331,5 +349,5 @@ PAGE_NAMES = tuple(sorted({kind.counts_as for kind in (UNLISTED, *TABLE.values()
 """The values of `name` in `failover_pages_total`."""
 
 
-def kind_of(code: str) -> Kind:
+def kind_of(code: str) -> ConditionKind:
     return TABLE.get(code, UNLISTED)

@@ -2,14 +2,14 @@
 
 from collections.abc import Iterable, Iterator
 
-from failover.status.document import Application, Place, Waiting
+from failover.status.document import ApplicationRow, PlaceRow, WaitingRow
 from failover.status.times import ago
 
 
-def waiting_notes(applications: Iterable[Application]) -> Iterator[str]:
+def waiting_notes(applications: Iterable[ApplicationRow]) -> Iterator[str]:
     """`shop: 4 replicas cannot start in north-1, west-1: ImagePullBackOff: Back-off pulling image "shop:7"`."""
     for item in applications:
-        causes: dict[str, list[tuple[str, Waiting]]] = {}
+        causes: dict[str, list[tuple[str, WaitingRow]]] = {}
         for cluster in item["clusters"]:
             for row in cluster.get("waiting", ()) if cluster["serves"] else ():
                 causes.setdefault(row["reason"], []).append((cluster["cluster"], row))
@@ -23,12 +23,12 @@ def waiting_notes(applications: Iterable[Application]) -> Iterator[str]:
                 yield f"{item['name']}: {one['workload']} in {cluster['cluster']}: {one['progress']}: {one['detail']}"
 
 
-def waiting_in(cluster: Place, now: float) -> Iterator[str]:
+def waiting_in(cluster: PlaceRow, now: float) -> Iterator[str]:
     """The same for one cluster, with the time."""
     for row in cluster.get("waiting", ()):
         yield f"{row['replicas']} cannot start for {ago(row['since'], now)}: {quoted(row)}"
 
 
-def quoted(row: Waiting) -> str:
+def quoted(row: WaitingRow) -> str:
     """The reason in the words of the scheduler, the kubelet or the API server."""
     return ": ".join(text for text in (row["reason"], row["message"]) if text) or str(row["cause"])

@@ -28,7 +28,7 @@ from failover.store.opening import (
 )
 from failover.store.retention import begin_after
 from failover.store.schema import FILE_NAME, version_of
-from failover.store.segments import Segment, keep_segment, one_moment, unpacked
+from failover.store.segments import SealedSegment, keep_segment, one_moment, unpacked
 
 T = TypeVar("T")
 NAME = re.compile(r"\d{8}T\d{6}Z(-.+)?")
@@ -109,7 +109,9 @@ def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
         raise translated(error, state / backend.marker) from None
 
 
-def write_backup(target: Path, contents: Contents, segment_after: Callable[[int], Segment | None]) -> None:
+def write_backup(
+    target: Path, contents: Contents, segment_after: Callable[[int], SealedSegment | None]
+) -> None:
     """The directory gets a whole store that nobody leads, or none. Raises UsageError, StoreError."""
     if not contents.install_id:
         raise StoreUnavailable("the controller has not got its copy from etcd yet")
@@ -135,7 +137,7 @@ def write_backup(target: Path, contents: Contents, segment_after: Callable[[int]
 
 
 def _write_journal(
-    store: sqlite3.Connection, contents: Contents, segment_after: Callable[[int], Segment | None]
+    store: sqlite3.Connection, contents: Contents, segment_after: Callable[[int], SealedSegment | None]
 ) -> None:
     last, digest = 0, genesis(contents.install_id)
     while last < contents.head:

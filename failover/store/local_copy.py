@@ -25,10 +25,10 @@ from failover.store.opening import (
 )
 from failover.store.retention import begin_after, delete_until, expired_until
 from failover.store.schema import ATTACHED_KEY, COPY_FILE, COPY_ID, COPY_STATE_KEY
-from failover.store.segments import Segment, seal_oldest, sealed_end
+from failover.store.segments import SealedSegment, seal_oldest, sealed_end
 
 T = TypeVar("T")
-Document = tuple[str, int, str]
+StoredDocument = tuple[str, int, str]
 """Key, version, text."""
 
 
@@ -90,7 +90,7 @@ class LocalCopy:
     async def delete_until(self, until: int) -> None:
         await self._write(lambda database: delete_until(database, until))
 
-    async def begin_after(self, deleted: Segment) -> None:
+    async def begin_after(self, deleted: SealedSegment) -> None:
         """For a copy that lacks entries which the other controllers have deleted."""
         await self._write(lambda database: begin_after(database, deleted, genesis(install_id_of(database))))
 
@@ -137,7 +137,7 @@ class LocalCopy:
 
         await self._write(add)
 
-    async def put_documents(self, documents: Sequence[Document], *, only_newer: bool = True) -> None:
+    async def put_documents(self, documents: Sequence[StoredDocument], *, only_newer: bool = True) -> None:
         sql = "INSERT INTO documents VALUES (?, ?, ?) ON CONFLICT (key) DO UPDATE SET version = excluded.version, value = excluded.value"
         await self._write(
             lambda database: database.executemany(

@@ -5,7 +5,7 @@ from datetime import datetime
 
 from failover.model.errors import StoreDoubt
 from failover.store.schema import SCHEMA_VERSION, migrate
-from failover.store.segments import Segment, segment_after, unpacked
+from failover.store.segments import SealedSegment, segment_after, unpacked
 
 SEGMENTS_AT_ONCE = 10
 """So a clock that is wrong for an hour does not cost the whole journal."""
@@ -39,10 +39,12 @@ def delete_until(connection: sqlite3.Connection, until: int) -> None:
         "SELECT last, hash FROM segments WHERE last <= ? ORDER BY last DESC LIMIT 1", (until,)
     ).fetchone()
     if last is not None and last[0] > deleted_until(connection)[0]:
-        begin_after(connection, Segment(1, last[0], oldest.previous_hash, last[1], b""), oldest.previous_hash)
+        begin_after(
+            connection, SealedSegment(1, last[0], oldest.previous_hash, last[1], b""), oldest.previous_hash
+        )
 
 
-def begin_after(connection: sqlite3.Connection, deleted: Segment, genesis: str) -> None:
+def begin_after(connection: sqlite3.Connection, deleted: SealedSegment, genesis: str) -> None:
     """Puts the empty segment in the place of all entries up to its last, inside the caller's transaction. Raises StoreDoubt."""
     if (deleted.first, deleted.previous_hash) != (1, genesis):
         raise StoreDoubt("the journal does not begin with this installation's first entry")

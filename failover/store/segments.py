@@ -26,12 +26,12 @@ SEGMENT_ENTRIES, SEGMENT_BYTES = 2000, 4 << 20
 PRESET = 2
 """Of LZMA: a dictionary of 2 MiB, which spans about a dozen deploys."""
 ROWS_AT_ONCE = 100
-Work = Callable[[Callable[[sqlite3.Connection], Any]], Awaitable[Any]]
+RunInDatabase = Callable[[Callable[[sqlite3.Connection], Any]], Awaitable[Any]]
 """Runs a function in the thread that owns a connection."""
 
 
 @dataclass(frozen=True, slots=True)
-class Segment:
+class SealedSegment:
     """The entries `first` to `last`. `previous_hash` precedes the first, and `hash` is that of the last."""
 
     first: int
@@ -46,20 +46,20 @@ class Segment:
         return self.first == 1 and not self.data
 
 
-def packed(lines: Sequence[Line]) -> Segment:
+def packed(lines: Sequence[Line]) -> SealedSegment:
     """Raises StoreDoubt if the lines break the hash chain, or do not come back from the segment."""
     first, last = lines[0], lines[-1]
     if fault := verify(lines, first_previous=first.previous_hash, first_sequence=first.sequence):
         raise StoreDoubt(f"the journal's hash chain is broken: {fault.sentence}")
     text = json.dumps([(one.epoch, one.at, one.run, one.text) for one in lines], separators=(",", ":"))
     data = lzma.compress(text.encode(), preset=PRESET)
-    segment = Segment(first.sequence, last.sequence, first.previous_hash, last.hash, data)
+    segment = SealedSegment(first.sequence, last.sequence, first.previous_hash, last.hash, data)
     unpacked(segment)
     return segment
 
 
 @lru_cache(maxsize=1)  # readers ask for smaller pages than a segment
-def unpacked(segment: Segment) -> tuple[Line, ...]:
+def unpacked(segment: SealedSegment) -> tuple[Line, ...]:
     """Raises StoreDoubt."""
     if segment.is_deleted:
         return ()
@@ -82,16 +82,16 @@ def unpacked(segment: Segment) -> tuple[Line, ...]:
     return tuple(lines)
 
 
-def text_of_segment(segment: Segment) -> str:
+def text_of_segment(segment: SealedSegment) -> str:
     data = base64.b64encode(segment.data).decode()
     return json.dumps([segment.first, segment.last, segment.previous_hash, segment.hash, data])
 
 
-def segment_in(text: str) -> Segment:
+def segment_in(text: str) -> SealedSegment:
     """Raises StoreDoubt."""
     try:
         first, last, previous_hash, digest, data = json.loads(text)
-        return Segment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
+        return SealedSegment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
     except (ValueError, TypeError):
         raise StoreDoubt("a segment of the journal was not written by this release of failover") from None
 
@@ -135,7 +135,7 @@ def _sealed_lines(connection: sqlite3.Connection, after: int, run: str | None) -
         after = segment.last
 
 
-def segment_after(connection: sqlite3.Connection, after: int, run: str | None = None) -> Segment | None:
+def segment_after(connection: sqlite3.Connection, after: int, run: str | None = None) -> SealedSegment | None:
     """The first segment with a later entry. `run`: the first that also has entries of this run."""
     if version_of(connection) < SCHEMA_VERSION:
         return None
@@ -148,7 +148,7 @@ def segment_after(connection: sqlite3.Connection, after: int, run: str | None = 
             (run, after),
         )
     ).fetchone()
-    return Segment(*row) if row else None
+    return SealedSegment(*row) if row else None
 
 
 def sealed_end(connection: sqlite3.Connection) -> tuple[int, str]:
@@ -171,7 +171,7 @@ def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
     return lines
 
 
-def next_segment(connection: sqlite3.Connection, after: int) -> Segment | None:
+def next_segment(connection: sqlite3.Connection, after: int) -> SealedSegment | None:
     """For another machine: the entries that follow, whether they are sealed here or not. Raises StoreDoubt."""
     if (segment := segment_after(connection, after)) is not None:
         unpacked(segment)  # a damaged copy leaves the answer to another controller
@@ -182,7 +182,7 @@ def next_segment(connection: sqlite3.Connection, after: int) -> Segment | None:
 # -- sealing -----------------------------------------------------------------------------------------------------------
 
 
-async def seal_oldest(read: Work, write: Work) -> bool:
+async def seal_oldest(read: RunInDatabase, write: RunInDatabase) -> bool:
     """Seals one segment, if enough entries are old. Compressing it holds up no write. Raises StoreError."""
     if not (lines := await read(_oldest_if_due)):
         return False
@@ -198,7 +198,7 @@ def _oldest_if_due(connection: sqlite3.Connection) -> list[Line]:
         return stretch_after(connection, sealed) if head - sealed >= RECENT_ENTRIES + SEGMENT_ENTRIES else []
 
 
-def keep_segment(connection: sqlite3.Connection, segment: Segment, runs: set[str]) -> None:
+def keep_segment(connection: sqlite3.Connection, segment: SealedSegment, runs: set[str]) -> None:
     """Inside one transaction, so a crash leaves the entries in exactly one place. The first segment also migrates the file."""
     migrate(connection, SCHEMA_VERSION)
     last, digest = sealed_end(connection)

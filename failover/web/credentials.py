@@ -15,7 +15,7 @@ TOKEN_MAX = 512
 
 
 @dataclass
-class Credentials:
+class VantageCredentials:
     """A token, and how to verify the controller's certificate."""
 
     token: str
@@ -29,7 +29,7 @@ class Credentials:
         return f"Bearer {self.token}"
 
 
-class CredentialFiles(Credentials):
+class CredentialFiles(VantageCredentials):
     """Credentials in files. What cannot be read changes nothing. `tell`: gets a sentence when something changes."""
 
     def __init__(self, token_file: Path, ca_file: Path | None, tell: Callable[[str], None]) -> None:

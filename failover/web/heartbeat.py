@@ -15,7 +15,7 @@ from failover.model.connections import why_it_broke
 from failover.model.ids import ClusterName
 from failover.model.ports import Clock
 from failover.model.text import one_line
-from failover.web.credentials import Credentials
+from failover.web.credentials import VantageCredentials
 from failover.web.protocol import CLUSTER_HEADER, HEARTBEAT_PATH, Heartbeat
 
 REQUEST_TIMEOUT_S = 3.0
@@ -29,7 +29,7 @@ class HeartbeatSender:
         *,
         cluster: str,
         controllers: list[str],
-        credentials: Credentials,
+        credentials: VantageCredentials,
         clock: Clock,
         every_s: float,
         on_event: Callable[[str], None] = lambda sentence: None,

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from failover.fingerprints import fingerprint
 from failover.model.errors import LocalFault
-from failover.model.expiry import Ending, ending
+from failover.model.expiry import ExpiryStage, ending
 from failover.secret_files import read_private_file
 
 CHECK_EVERY_S = 1.0
@@ -56,7 +56,7 @@ class ServedCertificate:
 
     def pages(self, now: datetime) -> bool:
         """Whether the one that is served ends so soon that it needs a person now."""
-        return ending(self._served.ends - now, self._served.ends - self._served.begins) is Ending.PAGES
+        return ending(self._served.ends - now, self._served.ends - self._served.begins) is ExpiryStage.PAGES
 
     def _follow(self, now: float) -> None:
         seen = fingerprint(self._files)
@@ -84,7 +84,7 @@ def warning_of(file: Path, now: datetime, *, bundle: bool = False) -> str:
 
 def pages_for(file: Path, now: datetime, *, bundle: bool = False) -> bool:
     life = _life_of(file, bundle=bundle)
-    return life is not None and ending(life[1] - now, life[1] - life[0]) is Ending.PAGES
+    return life is not None and ending(life[1] - now, life[1] - life[0]) is ExpiryStage.PAGES
 
 
 def _life_of(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:

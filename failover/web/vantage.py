@@ -29,7 +29,7 @@ from failover.model.text import one_line
 from failover.probes import ProberSet, ProbeRunner, SelfCheck
 from failover.supervision import start_task
 from failover.web.clocks import ahead_of_us, date_header, difference, is_about_time, is_off
-from failover.web.credentials import Credentials
+from failover.web.credentials import VantageCredentials
 from failover.web.protocol import (
     CHECKS_HEADER,
     DETAIL_MAX,
@@ -73,7 +73,7 @@ class Vantage:
         *,
         name: str,
         controllers: list[str],
-        credentials: Credentials,
+        credentials: VantageCredentials,
         clock: Clock,
         source: str = "",
         on_event: Any = None,

@@ -89,7 +89,7 @@ class ReadyMade:
         await asyncio.sleep(2)
 
 
-class BigRegion(region.Region):
+class BigRegion(region.LabRegion):
     """A region whose clusters all serve the pages in one folder."""
 
     def __init__(self, config: dict[str, Any]) -> None:
@@ -101,6 +101,6 @@ class BigRegion(region.Region):
 
 
 if __name__ == "__main__":
-    region.Region = BigRegion  # type: ignore[misc]
+    region.LabRegion = BigRegion  # type: ignore[misc]
     file = Path(sys.argv[1])
     asyncio.run(region.serve(json.loads(file.read_text()), file.with_suffix(".sock")))

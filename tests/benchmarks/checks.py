@@ -19,9 +19,9 @@ from failover.model.checks import Answer
 from failover.model.packed_checks import pack
 from failover.model.policy import DataProbe, Policy
 from failover.model.timing import Timing
-from failover.model.zones import NameServer
-from failover.probes.check_definitions import CheckBuilder, Duty
-from failover.web.credentials import Credentials
+from failover.model.zones import ZoneServer
+from failover.probes.check_definitions import CheckBuilder, CheckScope
+from failover.web.credentials import VantageCredentials
 from failover.web.read_buffers import use_small_read_buffers
 from failover.web.vantage import Vantage
 from tests.benchmarks.figures import Figure
@@ -53,7 +53,7 @@ def measure() -> list[Figure]:
 async def _run_vantage(pipe: Connection) -> tuple[float, float]:
     url, authority = pipe.recv()
     use_small_read_buffers()
-    credentials = Credentials(TOKENS["elsewhere"], ssl.create_default_context(cadata=authority))
+    credentials = VantageCredentials(TOKENS["elsewhere"], ssl.create_default_context(cadata=authority))
     vantage = Vantage(name="elsewhere", controllers=[url], credentials=credentials, clock=SystemClock())
     task = asyncio.ensure_future(vantage.run())
     readings = []
@@ -90,7 +90,7 @@ def _fleet(port: int, resolver_port: int) -> Policy:
     made = replace(
         made,
         fleet=replace(policy_with_tokens().fleet, clusters=clusters, timing=Timing()),
-        zones=(replace(zone, resolvers=(NameServer(address=HOST, port=resolver_port),)),),
+        zones=(replace(zone, resolvers=(ZoneServer(address=HOST, port=resolver_port),)),),
         applications=(replace(shop, workloads=(), dns=(name,)),),
     )
     return with_others(made, [f"a{number}.example.test." for number in range(APPLICATIONS - 1)])
@@ -101,7 +101,7 @@ async def _serve(pipe: Connection) -> None:
     resolver, _ = await asyncio.get_running_loop().create_datagram_endpoint(_Resolver, local_addr=(HOST, 0))
     async with site(authority.server("*.example.test")) as ingress:
         made = _fleet(ingress.port, resolver.get_extra_info("sockname")[1])
-        duty = Duty(serving=frozenset(made.fleet.region_of))
+        duty = CheckScope(serving=frozenset(made.fleet.region_of))
         builder = CheckBuilder(policy=made, read_ca=lambda path: authority.pem, members={})
         checks, by_name = builder.build({one.name: duty for one in made.applications})
         controller = SmallController(

@@ -7,7 +7,7 @@ from datetime import datetime
 from pathlib import Path
 from statistics import quantiles
 
-from failover.dashboard.source import Source
+from failover.dashboard.source import StoreSource
 from failover.lab.faults import switch
 from failover.lab.simulation.fleet import shape_of
 from failover.lab.simulation.player import ScheduledFault, play, schedule_of
@@ -147,7 +147,7 @@ def measure_rendering() -> list[Figure]:
     for clusters, limit in ((5, 15), (1000, 150)):
         with tempfile.TemporaryDirectory(prefix="bench-") as folder:
             store_status(Path(folder), status_of(clusters))
-            source, values = Source(Path(folder)), []
+            source, values = StoreSource(Path(folder)), []
             for _ in range(12):
                 began = time.process_time()
                 assert "Clients fail" in source.overview().html

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 import yaml
 
-from failover.cli.membership.application_probe import Proposal, propose_probe
+from failover.cli.membership.application_probe import ProposedProbe, propose_probe
 from failover.cli.membership.first_policies import probe_text
-from failover.kube.routes import Request, Route
+from failover.kube.routes import IngressRoute, RouteRequest
 from failover.kube.survey import Running
 from failover.model.policy import WorkloadRef
 from failover.probes.tls import context_for
@@ -36,9 +36,9 @@ def authority(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Autho
     context_for.cache_clear()
 
 
-def route(port: int, *, tls: bool = False, host: str = SHOP, path: str = "/", **changes: Any) -> Route:
-    request = Request(tls=tls, port=port, host=host, path=path)
-    made = Route(
+def route(port: int, *, tls: bool = False, host: str = SHOP, path: str = "/", **changes: Any) -> IngressRoute:
+    request = RouteRequest(tls=tls, port=port, host=host, path=path)
+    made = IngressRoute(
         source="Ingress shop/web",
         namespace="shop",
         selector={"app": "web"},
@@ -48,11 +48,11 @@ def route(port: int, *, tls: bool = False, host: str = SHOP, path: str = "/", **
     return replace(made, **changes)
 
 
-async def in_both(*routes: Route) -> Proposal:
+async def in_both(*routes: IngressRoute) -> ProposedProbe:
     return await propose_probe(IN_BOTH, dict.fromkeys(IN_BOTH, routes))
 
 
-def written(proposal: Proposal) -> Any:
+def written(proposal: ProposedProbe) -> Any:
     return (yaml.safe_load(probe_text(proposal)) or {}).get("probe")
 
 

@@ -37,7 +37,7 @@ def row_of(name: str, lines: list[str]) -> str:
 
 
 def explained(status: Row) -> str:
-    with redirect_stdout(render.Page(render.Screen(columns=200, rows=None, colours=False))) as page:
+    with redirect_stdout(render.TextPage(render.Screen(columns=200, rows=None, colours=False))) as page:
         explain(status, "shop", render.Format.TABLE)
     return " ".join(page.getvalue().split())
 

@@ -38,7 +38,7 @@ def screen(
 ) -> list[str]:
     """The lines that a terminal of this size gets."""
     size = render.Screen(columns=columns, rows=rows, colours=colours)
-    with redirect_stdout(render.Page(size)) as page:
+    with redirect_stdout(render.TextPage(size)) as page:
         show(status, render.Format.WIDE if wide else render.Format.TABLE)
     return page.getvalue().splitlines()
 

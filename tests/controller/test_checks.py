@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.controller.runs.target_checks import check_now
-from failover.model.checks import Answer, Certificate, Service
+from failover.model.checks import Answer, Certificate, ServiceState
 from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler
 from failover.model.notifier import Notifier, NotifierType
@@ -249,7 +249,7 @@ def test_an_unchecked_application_gets_no_request_at_all(why: str, monkeypatch: 
         answer_everywhere(fleet, Answer.SERVER_ERROR)
         await fleet.clock.sleep(100)
         assert fleet.controller is not None
-        assert (await check_now(fleet.controller.context, SHOP, NORTH)).state is Service.UNVERIFIED
+        assert (await check_now(fleet.controller.context, SHOP, NORTH)).state is ServiceState.UNVERIFIED
         assert (sent, pages(fleet), seen(fleet)[1]) == ([], [], "unverified")
         assert why in fleet.controller.status()["applications"][0]["service_reason"]
 
@@ -270,11 +270,11 @@ def test_the_certificate_of_an_empty_standby_is_known_before_it_is_needed() -> N
         assert context.snapshot().uncovered_names == {
             (SHOP, WEST): "shop.example.test: its certificate is for other.test"
         }
-        assert (await check_now(context, SHOP, WEST)).state is Service.FAILING
+        assert (await check_now(context, SHOP, WEST)).state is ServiceState.FAILING
         assert (seen(fleet)[1], context.snapshot().failing_checks) == ("serving", {})
         fleet.paths.answers.clear()
         await fleet.until(lambda: not context.snapshot().uncovered_names, seconds=70, step=1)
-        assert (await check_now(context, SHOP, WEST)).state is Service.SERVING
+        assert (await check_now(context, SHOP, WEST)).state is ServiceState.SERVING
 
     play(story, paged_policy())
 
@@ -342,9 +342,9 @@ def test_one_request_that_passes_does_not_clear_a_cluster_with_errors() -> None:
             fleet.paths.answers[SHOP, WEST] = answer
             await fleet.clock.sleep(11)
         fleet.paths.answers.clear()
-        assert (await check_now(context, SHOP, WEST)).state is Service.FAILING
+        assert (await check_now(context, SHOP, WEST)).state is ServiceState.FAILING
         await fleet.until(lambda: not context.snapshot().failing_checks, seconds=60, step=1)
-        assert (await check_now(context, SHOP, WEST)).state is Service.SERVING
+        assert (await check_now(context, SHOP, WEST)).state is ServiceState.SERVING
 
     play(story, paged_policy())
 

@@ -17,7 +17,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Policy
 from failover.model.records import CAPABILITIES, Quota, RecordSet, RecordType, ZoneCapabilities
 from failover.model.verdict import VerdictKind
-from failover.model.zones import ZONE_PATIENCE_BESIDE_S, NameServer
+from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZoneServer
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.policies import NAME, WEB, policy, with_others
 from tests.support.twin_fleet import TwinFleet
@@ -28,7 +28,7 @@ SECOND = "example-test-2"
 def two_zones(*, repair: bool = False, adopt: bool = True) -> Policy:
     made = policy()
     (zone,), (shop,) = made.zones, made.applications
-    servers = (NameServer(address="198.51.100.153"), NameServer(address="198.51.100.154"))
+    servers = (ZoneServer(address="198.51.100.153"), ZoneServer(address="198.51.100.154"))
     second = replace(
         zone, name=ZoneName(SECOND), primary=servers[0], authoritative=servers, repair=repair, adopt=adopt
     )
@@ -277,7 +277,7 @@ def test_resolvers_are_asked_after_the_old_ttl_and_reported(
 ) -> None:
     async def story() -> None:
         made = policy()
-        resolvers = (NameServer(address="192.0.2.1"), NameServer(address="192.0.2.2"))
+        resolvers = (ZoneServer(address="192.0.2.1"), ZoneServer(address="192.0.2.2"))
         made = replace(made, zones=tuple(replace(zone, resolvers=resolvers) for zone in made.zones))
         fleet = await started(made)
         for zone in fleet.zones.values():

@@ -11,7 +11,7 @@ from failover.kube.connection.responses import MissingRight, NoAnswer
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, missing_right
-from failover.model.objects import Hook, JobScope, Manifests, Standing, Traits
+from failover.model.objects import Hook, JobScope, Manifests, ObjectStanding, Traits
 from failover.model.policy import WorkloadRef
 from failover.planner.objects.standing import rows_of
 from failover.status.of_fleet import of_blind_spots
@@ -86,10 +86,13 @@ async def two_applications(error: Exception, after_s: float) -> SiteFleet:
 
 @pytest.mark.parametrize(
     ("error", "after_s", "standing"),
-    [(MissingRight("403", right=RIGHT), 0, Standing.REFUSED), (NoAnswer("no answer"), 10, Standing.UNKNOWN)],
+    [
+        (MissingRight("403", right=RIGHT), 0, ObjectStanding.REFUSED),
+        (NoAnswer("no answer"), 10, ObjectStanding.UNKNOWN),
+    ],
 )
 def test_objects_of_one_application_that_cannot_be_read_hide_no_others(
-    error: Exception, after_s: float, standing: Standing
+    error: Exception, after_s: float, standing: ObjectStanding
 ) -> None:
     async def story() -> None:
         site = await two_applications(error, after_s)
@@ -97,11 +100,11 @@ def test_objects_of_one_application_that_cannot_be_read_hide_no_others(
         reader, ours = releases = context.releases.in_force()
         (seen,) = await read_objects(context, releases, [SOUTH])
         assert {row.standing for row in rows_of(ours.application, ours.clusters[SOUTH], seen)} == {
-            Standing.SAME
+            ObjectStanding.SAME
         }
         (row,) = rows_of(READER, reader.clusters[SOUTH], seen)
         assert row.standing is standing
-        if standing is Standing.REFUSED:
+        if standing is ObjectStanding.REFUSED:
             assert f"{RIGHT}; `failover deploy reader --grant` or `failover join`" in row.detail
         await site.fleet.clock.sleep(45)
         assert alerts(site.fleet) == {"application-unreadable": ["reader@south-1"]}

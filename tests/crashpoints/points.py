@@ -193,9 +193,9 @@ def watch_connections(points: Points) -> None:
     """Just before an update leaves for a name server."""
     import dns.opcode
 
-    from failover.dnszones.wire.tcp import Connection
+    from failover.dnszones.wire.tcp import DnsConnection
 
-    exchange = Connection.exchange
+    exchange = DnsConnection.exchange
 
     async def exchanging(
         self: Any, message: Any, *, timeout_s: float, before_send: Callable[[], None] | None = None
@@ -215,7 +215,7 @@ def watch_connections(points: Points) -> None:
         asked = exchange(self, message, timeout_s=timeout_s, before_send=looked)
         return await _outcome(points, "dns", asked, slept=lambda: any(slept))
 
-    Connection.exchange = exchanging  # type: ignore[method-assign]
+    DnsConnection.exchange = exchanging  # type: ignore[method-assign]
 
 
 def _around(real: Callable[..., Awaitable[Any]], name: str, points: Points) -> Callable[..., Awaitable[Any]]:

@@ -17,7 +17,7 @@ import pytest
 
 from failover.cli import exit_codes as exits
 from failover.dashboard.pages import runbook_page
-from failover.dashboard.source import Source
+from failover.dashboard.source import StoreSource
 from failover.lab.certificates import write_certificates
 from failover.status.table import TABLE, UNLISTED
 from failover.store.schema import FILE_NAME
@@ -99,7 +99,7 @@ def test_markup_in_names_stays_text(tmp_path: Path) -> None:
     for name in ("north-1", "shop", "elsewhere", "evacu-"):
         text = text.replace(name, name + markup)
     store_status(tmp_path, json.loads(text))
-    html = Source(tmp_path).overview().html
+    html = StoreSource(tmp_path).overview().html
     assert "Clients fail" in html
     assert "&lt;img" in html
     assert "<img" not in html
@@ -116,7 +116,7 @@ def test_a_failing_application_comes_first_with_its_clusters_and_its_reason_as_t
     for place, state in zip(shop["clusters"], ("failing", "serving", None), strict=True):
         place["service"] = state
     store_status(tmp_path, status)
-    html = Source(tmp_path).overview().html
+    html = StoreSource(tmp_path).overview().html
     first, second = (one.partition("</td>")[0] for one in html.split('<td class="service">')[1:])
     assert "</svg> failing</div>" in first
     assert "north-1 failing; west-1 empty; 1 serving" in first
@@ -127,7 +127,7 @@ def test_a_failing_application_comes_first_with_its_clusters_and_its_reason_as_t
 
 def test_healthy_regions_of_a_large_fleet_fold_into_a_line_each(tmp_path: Path) -> None:
     store_status(tmp_path, status_of(1000))
-    html = Source(tmp_path).overview().html
+    html = StoreSource(tmp_path).overview().html
     assert (html.count('<tr class="lost"'), html.count('<tr id="region-'), "20 clusters" in html) == (
         1,
         52,
@@ -141,12 +141,12 @@ def test_healthy_regions_of_a_large_fleet_fold_into_a_line_each(tmp_path: Path) 
 )
 def test_a_status_of_another_version_gets_a_sentence(tmp_path: Path, change: dict[str, Any]) -> None:
     store_status(tmp_path, status_of(3) | change)
-    assert "written by another version" in Source(tmp_path).overview().html
+    assert "written by another version" in StoreSource(tmp_path).overview().html
 
 
 def test_the_last_status_stays_in_grey_while_the_store_is_locked_or_gone(tmp_path: Path) -> None:
     store_status(tmp_path / "state", status_of(3))
-    source = Source(tmp_path / "state")
+    source = StoreSource(tmp_path / "state")
     assert "failover approve" in source.overview().html
     with closing(sqlite3.connect(tmp_path / "state" / FILE_NAME)) as other:
         other.execute("PRAGMA locking_mode = EXCLUSIVE")

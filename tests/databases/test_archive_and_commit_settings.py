@@ -9,10 +9,10 @@ import pytest
 
 from failover.controller.clock import SystemClock
 from failover.databases.aurora_global.lag import metrics_of
-from failover.databases.cloudnative_pg.settings import DECODER, Settings
+from failover.databases.cloudnative_pg.settings import DECODER, CnpgSettings
 from failover.databases.patroni import answers
-from failover.databases.patroni.driver import Reading, _repeated_names
-from failover.databases.patroni.instances import Client
+from failover.databases.patroni.driver import MemberAnswers, _repeated_names
+from failover.databases.patroni.instances import PatroniClient
 from failover.databases.postgres_settings import archive_timeout_s
 from failover.model.errors import LocalFault, Unavailable
 from failover.model.replication import Look
@@ -33,7 +33,7 @@ def test_archive_timeout(value: object, seconds: float | None) -> None:
     assert archive_timeout_s(value) == seconds
 
 
-def cluster(source: dict[str, Any], ready: int = 1, **postgresql: Any) -> Settings:
+def cluster(source: dict[str, Any], ready: int = 1, **postgresql: Any) -> CnpgSettings:
     spec = {
         "replica": {"primary": "eu", "source": "eu"},
         "externalClusters": [{"name": "eu", **source}, {"name": "us", **BUILT_IN}],
@@ -103,7 +103,7 @@ def test_patronis_restore_command() -> None:
 def test_instance_names_that_repeat(name: str, config: dict[str, Any], warnings: list[bool]) -> None:
     other = status("standby_leader", patroni={"version": "4.1.5", "name": name})
     readings = {
-        at: Reading(statuses={"0": answers.status_of("0", one)}, config=config)
+        at: MemberAnswers(statuses={"0": answers.status_of("0", one)}, config=config)
         for at, one in ((NORTH, status("primary")), (SOUTH, other))
     }
     assert [one.warning for one in _repeated_names(readings)] == warnings
@@ -136,7 +136,7 @@ async def test_a_name_that_has_resolved_before_is_unavailable_and_no_fault_of_ou
     monkeypatch.setattr(socket, "getaddrinfo", resolve)
     monkeypatch.setattr("aiohttp.connector.DefaultResolver", aiohttp.ThreadedResolver)
     async with serving(StandIn()) as stand_in:
-        client, url = Client(database({}), SystemClock()), f"{stand_in.url}/db-0"
+        client, url = PatroniClient(database({}), SystemClock()), f"{stand_in.url}/db-0"
         assert (await client.request(url.replace("127.0.0.1", "pg.example.test"), "/patroni")).status == 200
         await client.close()
         client._session = None  # with it goes the cache of names

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from statistics import fmean
 
-from failover.lab.simulation.lost_requests import Second
+from failover.lab.simulation.lost_requests import LostSecond
 
 TOLERANCE = 0.01
 """Clients count as served while their share of lost requests is within this of the lowest possible."""
@@ -25,7 +25,7 @@ class Harm:
     regret_s: float
 
 
-def measure_harm(seconds: Sequence[Second], since: float) -> Harm:
+def measure_harm(seconds: Sequence[LostSecond], since: float) -> Harm:
     """Add up the seconds from `since` on."""
     counted = [item for item in seconds if item.at >= since]
     lost = [fmean(item.lost.values()) for item in counted]

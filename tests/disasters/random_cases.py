@@ -14,7 +14,7 @@ from failover.lab.simulation.expectations import ChangeRecorder
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.faults import databases
 from failover.lab.simulation.faults.registry import Fault, NoEffect
-from failover.lab.simulation.scenario_file import KINDS, Expect, Moment, Script, Settings
+from failover.lab.simulation.scenario_file import KINDS, Expect, ScenarioSettings, Script, TimelineEntry
 from failover.lab.simulation.scenario_player import stage
 from failover.lab.simulation.world import SimulatedWorld
 from failover.status.condition import Shown
@@ -62,19 +62,21 @@ def draw(number: int) -> Script:
     """The same number gives the same case."""
     dice = Random(f"disaster/{number}")
     others = dice.sample(sorted(set(KINDS) - set(LOSSES) - OF_DATABASES), dice.randint(1, 2))
-    moments = [Moment(at=LOST_AT_S + round(dice.random(), 3), fault=dice.choice(LOSSES))]
+    moments = [TimelineEntry(at=LOST_AT_S + round(dice.random(), 3), fault=dice.choice(LOSSES))]
     for name in others:
         at = round(dice.uniform(0.0, LOST_AT_S + 60.0), 3)
         ends = can_end(KINDS[name]) and dice.random() >= STAYS_SHARE
         moments.append(
-            Moment(at=at, fault=name, lasts=round(dice.uniform(20.0, ENDS_AT_S - at)) if ends else None)
+            TimelineEntry(
+                at=at, fault=name, lasts=round(dice.uniform(20.0, ENDS_AT_S - at)) if ends else None
+            )
         )
-    moments += [Moment(at=at, expect=ANYTHING) for at in LOOKS_S]
+    moments += [TimelineEntry(at=at, expect=ANYTHING) for at in LOOKS_S]
     return Script(
         story="A region is lost around other trouble.",
         does="Clients are served again soon, or `status` says why not.",
         seed=number,
-        policy=Settings(
+        policy=ScenarioSettings(
             fleet="installed" if number > INSTALLED_FROM else "three-regions", timing="balanced", floor=100
         ),
         timeline=moments,

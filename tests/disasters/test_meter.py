@@ -6,7 +6,7 @@ import pytest
 
 from failover.lab.simulation.fleet import TIMING, TTL_S, WEB, ZONE
 from failover.lab.simulation.ideal_operator import IdealOperator
-from failover.lab.simulation.lost_requests import LostRequests, Second
+from failover.lab.simulation.lost_requests import LostRequests, LostSecond
 from failover.lab.simulation.true_state import TrueState
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ClusterName
@@ -113,7 +113,7 @@ def test_harm_counts_until_clients_are_served_for_good() -> None:
     lost = [0.2, 0.2, 0.0, 0.2, 0.0, 0.0]
     least = [0.2, 0.0, 0.0, 0.0, 0.0, 0.0]
     seconds = [
-        Second(at=at, lost={"shop": one}, least={"shop": other})
+        LostSecond(at=at, lost={"shop": one}, least={"shop": other})
         for at, (one, other) in enumerate(zip(lost, least, strict=True))
     ]
     harm = measure_harm(seconds, 0)

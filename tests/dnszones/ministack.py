@@ -19,13 +19,12 @@ import boto3
 from failover.dnszones import open_zone
 from failover.lab.free_ports import free_ports
 from failover.lab.providers.alias_targets import LoadBalancer
-from failover.lab.providers.route53_answers import Answers
+from failover.lab.providers.route53_answers import ZoneAnswers
 from failover.lab.providers.route53_checks import HealthCheck
 from failover.lab.providers.route53_records import RRSet
 from failover.lab.providers.shared import ZoneServers
 from failover.model.ports import DNSZone
-from failover.model.zones import NameServer as Server
-from failover.model.zones import Zone
+from failover.model.zones import Zone, ZoneServer
 from tests.servers.observers import program
 from tests.servers.process import Process
 
@@ -106,7 +105,7 @@ class MinistackWorld:
             apex=APEX,
             provider="route53",
             authoritative=tuple(
-                Server(address=item.address, port=item.port) for item in self._behind.servers
+                ZoneServer(address=item.address, port=item.port) for item in self._behind.servers
             ),
             hosted_zone=str(made["HostedZone"]["Id"]).rpartition("/")[2],
             credentials_file=str(credentials),
@@ -136,7 +135,7 @@ class MinistackWorld:
     async def _copy(self) -> None:
         rrsets = await asyncio.to_thread(self._list)
         checks = await asyncio.to_thread(self._checks) if any(item.check for item in rrsets) else {}
-        answers = Answers(
+        answers = ZoneAnswers(
             rrsets,
             checks,
             apex=f"{APEX}.",

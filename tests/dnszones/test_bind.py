@@ -13,7 +13,7 @@ import dns.message
 import pytest
 
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
-from failover.model.zones import NameServer
+from failover.model.zones import ZoneServer
 from tests.support.tsig import new_key
 
 from .worlds import (
@@ -137,7 +137,7 @@ async def test_clients_never_see_an_empty_or_mixed_set_while_it_flips(bind: Bind
     seen: set[tuple[str, ...]] = set()
     done = asyncio.Event()
 
-    async def watch(server: NameServer) -> None:
+    async def watch(server: ZoneServer) -> None:
         while not done.is_set():
             query = dns.message.make_query(sides[0].name, "A")
             with suppress(dns.exception.Timeout):

@@ -17,11 +17,11 @@ from failover.dnszones.rfc2136.update_message import build_update
 from failover.model.ids import ApplicationName
 from failover.model.parts import in_parts
 from failover.model.records import CAPABILITIES, WIRE_TYPES, RecordChange, RecordSet, RecordType, ZoneChange
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 from .worlds import APEX, ZONE, Writer
 
-SERVER = NameServer(address="192.0.2.53")
+SERVER = ZoneServer(address="192.0.2.53")
 ROOT = f"{APEX}."
 KEY = dns.tsig.Key(dns.name.from_text("k" * 60 + ".example.net."), b"s" * 64, "hmac-sha512")
 LONG = ApplicationName("a" * 60)

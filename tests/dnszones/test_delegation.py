@@ -9,8 +9,7 @@ import pytest
 from failover.dnszones.readback.delegation import compare_addresses, servers_of
 from failover.dnszones.readback.resolvers import resolver_answers
 from failover.lab.nameserver import NameServer, empty_zone
-from failover.model.zones import NameServer as Server
-from failover.model.zones import Zone
+from failover.model.zones import Zone, ZoneServer
 
 from .worlds import APEX, ZONE, CloudDNSWorld, LabWorld, Route53World, record
 
@@ -33,8 +32,8 @@ def zone(resolver: NameServer, *authoritative: str) -> Zone:
     return Zone(
         name=ZONE,
         apex=f"{APEX}.",
-        authoritative=tuple(Server(address=address) for address in authoritative),
-        resolvers=(Server(address=resolver.address, port=resolver.port),),
+        authoritative=tuple(ZoneServer(address=address) for address in authoritative),
+        resolvers=(ZoneServer(address=resolver.address, port=resolver.port),),
         timeout_s=2.0,
     )
 
@@ -79,7 +78,7 @@ async def test_the_check_names_the_servers_that_the_policy_lacks_and_those_that_
 
 
 def test_a_name_server_without_a_known_address_could_be_any() -> None:
-    made = Zone(name=ZONE, apex=f"{APEX}.", authoritative=(Server(address="192.0.2.1"),))
+    made = Zone(name=ZONE, apex=f"{APEX}.", authoritative=(ZoneServer(address="192.0.2.1"),))
     assert compare_addresses(made, {"ns1": {"192.0.2.9"}, "ns2": set()}) == [
         "ns1 is 192.0.2.9, which is not under `authoritative`; it is read back at port 53 as well, because clients are sent there"
     ]

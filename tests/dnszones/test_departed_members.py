@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from failover.dnszones.steering.members import Steering, steered_set
-from failover.dnszones.steering.memory import Line, parse_memory, txt_values
-from failover.dnszones.steering.routing_records import Checks, endpoint_key
+from failover.dnszones.steering.memory import RememberedValue, parse_memory, txt_values
+from failover.dnszones.steering.routing_records import HealthCheckIds, endpoint_key
 from failover.dnszones.steering.switching import switched
 from tests.support.policies import NAME
 from tests.support.steered_fleet import weighted
@@ -13,15 +13,15 @@ from tests.support.steered_fleet import weighted
 def test_a_change_of_other_members_keeps_its_weights_for_a_and_for_aaaa() -> None:
     records = weighted(0, 30, 20)
     lines = tuple(
-        Line(record_type=kind, identifier="north", resting=50, set_to=0, cluster="north-1")
+        RememberedValue(record_type=kind, identifier="north", resting=50, set_to=0, cluster="north-1")
         for kind in ("A", "AAAA")
     )
     endpoints = {endpoint_key(one.targets[0]): (f"{one.identifier}-1",) for one in records}
     whole = Steering(zone="example-test", endpoints=endpoints)
     without = replace(whole, endpoints={key: one for key, one in endpoints.items() if one != ("north-1",)})
 
-    held = steered_set(NAME, records, txt_values(lines), without, Checks())
+    held = steered_set(NAME, records, txt_values(lines), without, HealthCheckIds())
     kept = switched(held, records, parse_memory(txt_values(lines)), "").lines
 
-    returned = steered_set(NAME, records, txt_values(kept), whole, Checks())
+    returned = steered_set(NAME, records, txt_values(kept), whole, HealthCheckIds())
     assert (set(kept), returned.unwritable, returned.resting_weight("north-1")) == (set(lines), "", 50)

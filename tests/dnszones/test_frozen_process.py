@@ -8,7 +8,7 @@ import time
 import dns.message
 import pytest
 
-from failover.dnszones.wire.tcp import NoAnswer, open_connection
+from failover.dnszones.wire.tcp import NoDnsAnswer, open_connection
 
 TIMEOUT_S = 0.2
 
@@ -59,4 +59,4 @@ def test_answers_that_came_during_a_freeze_are_read(port: int) -> None:
 
 def test_a_server_that_stays_silent_is_not_waited_for_for_ever(port: int) -> None:
     before, _ = asyncio.run(ask_beside_a_freeze(port, "silent.test"))
-    assert isinstance(before, NoAnswer)
+    assert isinstance(before, NoDnsAnswer)

@@ -8,7 +8,7 @@ import pytest
 
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import with_addresses
-from failover.dnszones.neighbours import Around, Records, findings
+from failover.dnszones.neighbours import Around, RecordValues, findings
 from failover.model.records import RecordType
 
 from .worlds import SHOP, World, Writer, create, record, until_effective
@@ -63,7 +63,7 @@ EXTERNAL_DNS = '"heritage=external-dns,external-dns/owner=blue,external-dns/reso
         ({("*.example.test.", "CNAME"): ("www.example.org.",)}, None, ""),
     ],
 )  # fmt: skip
-def test_what_stands_beside_a_name_is_told(records: Records, stays: bool | None, words: str) -> None:
+def test_what_stands_beside_a_name_is_told(records: RecordValues, stays: bool | None, words: str) -> None:
     found = findings([SHOP_A], records, AROUND, "example.test.")
     assert [item.stays for item in found] == ([] if stays is None else [stays])
     assert words in "".join(item.sentence for item in found)

@@ -10,7 +10,7 @@ from failover.dnszones.readback import authoritative
 from failover.dnszones.readback.authoritative import verify_server
 from failover.lab.nameserver import NameServer, empty_zone
 from failover.model.records import ServerAnswer
-from failover.model.zones import NameServer as Server
+from failover.model.zones import ZoneServer
 
 from .worlds import APEX, record
 
@@ -45,7 +45,7 @@ async def looked(server: Moody) -> tuple[ServerAnswer, float]:
     loop = asyncio.get_running_loop()
     began = loop.time()
     answer = await verify_server(
-        Server(address=server.address, port=server.port),
+        ZoneServer(address=server.address, port=server.port),
         NAMES,
         dns.name.from_text(APEX),
         timeout_s=TIMEOUT_S,

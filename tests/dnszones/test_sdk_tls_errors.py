@@ -19,7 +19,7 @@ from failover.dnszones.clouddns import google_errors
 from failover.dnszones.route53 import aws_errors
 from failover.lab.certificates import write_certificates
 from failover.model.errors import OutcomeUnknown, Unavailable
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 from .worlds import APEX, ZONE, Writer, record
 
@@ -103,7 +103,7 @@ def zone_at(url: str, folder: Path) -> Zone:
         name=ZONE,
         apex=APEX,
         provider="route53",
-        authoritative=(NameServer(address="127.0.0.1", port=9),),
+        authoritative=(ZoneServer(address="127.0.0.1", port=9),),
         hosted_zone="Z1",
         credentials_file=str(credentials),
         endpoint=url,

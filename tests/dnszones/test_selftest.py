@@ -21,7 +21,7 @@ from failover.controller.zone_selftest import (
 )
 from failover.dnszones.route53.health_checks import ALWAYS_FAILS
 from failover.execution.guards.permits import grant_scratch
-from failover.lab.nameserver.content import Content
+from failover.lab.nameserver.content import ZoneContent
 from failover.lab.providers.route53_checks import HealthCheck
 from failover.model.errors import Refused, Rejected
 from failover.model.ids import Epoch
@@ -118,7 +118,7 @@ async def test_a_cloud_dns_that_does_not_compare_fails(
 async def test_a_name_server_that_ignores_prerequisites_fails(
     lab: LabWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Content, "_prerequisites", lambda *_: dns.rcode.NOERROR)
+    monkeypatch.setattr(ZoneContent, "_prerequisites", lambda *_: dns.rcode.NOERROR)
     assert await results(lab.zone) == {STALE_CHANGE: "fails", STALE_FENCE: "fails"}
 
 

@@ -12,14 +12,13 @@ import pytest
 
 from failover.dnszones import open_zones
 from failover.dnszones.rate_budget import urgently
-from failover.dnszones.readback.delegated_servers import FOUND_FOR_S, DelegatedServers, Published
+from failover.dnszones.readback.delegated_servers import FOUND_FOR_S, DelegatedServers, PublishedServers
 from failover.dnszones.readback.delegation import _glue, servers_of
 from failover.lab.nameserver import NameServer, empty_zone
 from failover.model.ids import ZoneName
 from failover.model.policy import Fleet, Policy
 from failover.model.records import RecordSet, ServerAnswer, Verification
-from failover.model.zones import NameServer as Server
-from failover.model.zones import Zone
+from failover.model.zones import Zone, ZoneServer
 
 from .worlds import (
     APEX,
@@ -140,10 +139,10 @@ async def test_the_check_names_a_lame_one(third: Third) -> None:
     assert f"127.0.0.2 port {third.server.port}, ns2.example.test." in said
 
 
-def asking(found: list[Server]) -> Any:
+def asking(found: list[ZoneServer]) -> Any:
     """Who is asked; each answers as wanted."""
 
-    async def ask(server: Server, whole: bool) -> ServerAnswer:
+    async def ask(server: ZoneServer, whole: bool) -> ServerAnswer:
         found.append(server)
         name = f"{server.address} port {server.port}"
         return ServerAnswer(
@@ -157,20 +156,20 @@ def delegated(zone: Zone, clock: list[float], *published: dict[str, str], own: b
     """`published`: what the zone names at each look, the last for ever."""
     looks = list(published)
 
-    async def look() -> Published:
+    async def look() -> PublishedServers:
         now = looks.pop(0) if len(looks) > 1 else looks[0]
-        return Published(addresses={n: frozenset({a} if a else ()) for n, a in now.items()}, own=own)
+        return PublishedServers(addresses={n: frozenset({a} if a else ()) for n, a in now.items()}, own=own)
 
     return DelegatedServers(zone, mono=lambda: clock[0], published=look)
 
 
 LISTED = Zone(
-    name=ZoneName("z"), apex=f"{APEX}.", authoritative=(Server(address="192.0.2.1"),), timeout_s=0.3
+    name=ZoneName("z"), apex=f"{APEX}.", authoritative=(ZoneServer(address="192.0.2.1"),), timeout_s=0.3
 )
 
 
 async def test_a_delegation_is_looked_up_now_and_then_and_never_in_a_failover() -> None:
-    clock, asked = [1000.0], list[Server]()
+    clock, asked = [1000.0], list[ZoneServer]()
     found = delegated(LISTED, clock, {"ns.": "192.0.2.2"}, {"ns.": "192.0.2.3"})
     for _ in range(2):
         await found.answers(asking(asked))
@@ -183,12 +182,12 @@ async def test_a_delegation_is_looked_up_now_and_then_and_never_in_a_failover() 
 
 
 async def test_a_failover_waits_for_no_search_that_is_under_way() -> None:
-    clock, gate, asked = [1000.0], asyncio.Event(), list[Server]()
+    clock, gate, asked = [1000.0], asyncio.Event(), list[ZoneServer]()
     found = delegated(LISTED, clock, {"ns.": "192.0.2.2"})
     await found.answers(asking(asked))
     clock[0] += FOUND_FOR_S + 1
 
-    async def hangs() -> Published:
+    async def hangs() -> PublishedServers:
         gate.set()
         await asyncio.sleep(600)
         raise AssertionError("it is not waited for")
@@ -207,9 +206,9 @@ async def test_a_failover_waits_for_no_search_that_is_under_way() -> None:
 async def test_what_another_provider_of_the_zone_lists_is_that_ones_and_what_nobody_lists_is_unknown() -> (
     None
 ):
-    other = replace(LISTED, name=ZoneName("other"), authoritative=(Server(address="192.0.2.2"),))
+    other = replace(LISTED, name=ZoneName("other"), authoritative=(ZoneServer(address="192.0.2.2"),))
     names = {"ns1.": "192.0.2.1", "ns2.": "192.0.2.2", "ns3.": "192.0.2.3"}
-    asked = list[Server]()
+    asked = list[ZoneServer]()
     shared = delegated(LISTED, [0.0], names)
     shared.beside((other,))
     (answer,) = await shared.answers(asking(asked))
@@ -225,7 +224,7 @@ async def test_what_another_provider_of_the_zone_lists_is_that_ones_and_what_nob
 async def test_zones_of_one_apex_know_of_each_other(tmp_path: Path) -> None:
     world = LabWorld(tmp_path)
     await world.start()
-    other = replace(world.zone, name=ZoneName("other"), authoritative=(Server(address="192.0.2.2"),))
+    other = replace(world.zone, name=ZoneName("other"), authoritative=(ZoneServer(address="192.0.2.2"),))
     fleet = Fleet(name="f", clusters=(), vantages=())
     zones = open_zones(Policy(generation="0" * 16, fleet=fleet, zones=(world.zone, other)), LoopClock())
     assert zones[world.zone.name].delegated._of_other_providers == {"192.0.2.2"}  # type: ignore[attr-defined]
@@ -237,7 +236,7 @@ async def test_where_nobody_can_say_who_answers_for_a_zone_that_is_a_silent_row(
     server = NameServer([])
     await server.start()
     server.faults.silent = True
-    zone = replace(LISTED, resolvers=(Server(address=server.address, port=server.port),))
+    zone = replace(LISTED, resolvers=(ZoneServer(address=server.address, port=server.port),))
     (answer,) = await delegated(zone, [0.0], {"ns.": ""}).answers(asking([]))
     assert not answer.answered
     assert answer.delegated
@@ -249,7 +248,7 @@ async def test_a_name_server_without_an_address_is_named_where_resolvers_could_h
     assert await delegated(LISTED, [0.0], {"ns.": ""}).answers(asking([])) == ()
     server = NameServer([empty_zone(APEX)])
     await server.start()
-    zone = replace(LISTED, resolvers=(Server(address=server.address, port=server.port),))
+    zone = replace(LISTED, resolvers=(ZoneServer(address=server.address, port=server.port),))
     (answer,) = await delegated(zone, [0.0], {}).answers(asking([]))
     assert answer.server == "ns1.example.test."
     assert "no address" in answer.detail
@@ -270,8 +269,8 @@ async def test_the_parent_is_the_zone_with_the_cut_however_far_above() -> None:
     zone = Zone(
         name=ZoneName("z"),
         apex=apex.to_text(),
-        authoritative=(Server(address="192.0.2.1"),),
-        resolvers=(Server(address=resolver.address, port=resolver.port),),
+        authoritative=(ZoneServer(address="192.0.2.1"),),
+        resolvers=(ZoneServer(address=resolver.address, port=resolver.port),),
         timeout_s=1.0,
     )
     resolver.set_records("test", "ns1", "A", 60, "127.0.0.2", "127.0.0.3")  # nobody is at the second

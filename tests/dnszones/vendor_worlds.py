@@ -6,7 +6,7 @@ from typing import Any
 from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION, CLOUDFLARE_ZONE
 from failover.lab.providers.azure import AzureFake
 from failover.lab.providers.cloudflare import CloudflareFake
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 from .worlds import APEX, ZONE, ProviderWorld
 
@@ -20,7 +20,7 @@ class VendorWorld(ProviderWorld):
         super().__init__(self.stand_in(APEX, rate=2000.0, burst=2000.0))
         self.credentials = directory / "credentials"
 
-    def _entry(self, servers: tuple[NameServer, ...]) -> Zone:
+    def _entry(self, servers: tuple[ZoneServer, ...]) -> Zone:
         return Zone(
             name=ZONE,
             apex=APEX,

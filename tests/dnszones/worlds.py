@@ -26,7 +26,7 @@ from failover.dnszones.rfc2136.zone import RFC2136Zone
 from failover.lab.nameserver import Faults, NameServer, empty_zone
 from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.service_account import Account
-from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
+from failover.lab.simulation.controller_processes import ProcessClock, SimProcess
 from failover.lab.simulation.simulated_ports import SimZonePort
 from failover.lab.simulation.simulated_targets import SimZone
 from failover.lab.simulation.world import SimulatedWorld as SimulationWorld
@@ -37,8 +37,7 @@ from failover.model.permit import Permit
 from failover.model.ports import DNSZone
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange
 from failover.model.time import Now
-from failover.model.zones import NameServer as Server
-from failover.model.zones import Zone
+from failover.model.zones import Zone, ZoneServer
 from tests.servers.bind import BindPair
 from tests.servers.pairs import Pair
 from tests.support.providers import Route53Console
@@ -124,7 +123,7 @@ class LabWorld(_OnTheWire):
         for server in self.servers:
             await server.start()
         self.servers[0].add_secondary(self.servers[1])
-        addresses = tuple(Server(address=item.address, port=item.port) for item in self.servers)
+        addresses = tuple(ZoneServer(address=item.address, port=item.port) for item in self.servers)
         self.zone = Zone(
             name=ZONE,
             apex=APEX,
@@ -154,7 +153,7 @@ class LabWorld(_OnTheWire):
 
 class TwinWorld:
     def __init__(self) -> None:
-        servers = (Server(address="192.0.2.53"), Server(address="198.51.100.53"))
+        servers = (ZoneServer(address="192.0.2.53"), ZoneServer(address="198.51.100.53"))
         self.zone = Zone(name=ZONE, apex=APEX, primary=servers[0], authoritative=servers, timeout_s=0.05)
         self.world = ZoneWorld(self.zone, LoopClock())
 
@@ -201,7 +200,7 @@ class SimulatedWorld(TwinWorld):
             self.world.zone = replace(self.zone, **changed)
         clock, paths = ProcessClock(self.around.clock), self.around.paths
         return SimZonePort(
-            self.around, self.place, ControllerProcess(holder="controller-1", clock=clock, paths=paths)
+            self.around, self.place, SimProcess(holder="controller-1", clock=clock, paths=paths)
         )
 
 
@@ -214,7 +213,7 @@ class PairWorld(_OnTheWire):
         self.key = pair.key.keyring()
         if APEX not in pair.zones:
             pair.add_zone(APEX)
-        servers = tuple(Server(address=item.address, port=item.port) for item in pair.servers)
+        servers = tuple(ZoneServer(address=item.address, port=item.port) for item in pair.servers)
         self.zone = Zone(
             name=ZONE,
             apex=APEX,
@@ -273,10 +272,10 @@ class ProviderWorld:
     async def start(self) -> None:
         await self.fake.start()
         self.zone = self._entry(
-            tuple(Server(address=item.address, port=item.port) for item in self.fake.name_servers.servers)
+            tuple(ZoneServer(address=item.address, port=item.port) for item in self.fake.name_servers.servers)
         )
 
-    def _entry(self, servers: tuple[Server, ...]) -> Zone:
+    def _entry(self, servers: tuple[ZoneServer, ...]) -> Zone:
         raise NotImplementedError
 
     def open(self, **changed: Any) -> DNSZone:
@@ -303,7 +302,7 @@ class Route53World(ProviderWorld):
         super().__init__(Route53Console(APEX, **{"rate": 2000.0, "burst": 2000.0, **told}))
         self._directory = directory
 
-    def _entry(self, servers: tuple[Server, ...]) -> Zone:
+    def _entry(self, servers: tuple[ZoneServer, ...]) -> Zone:
         path = self.fake.write_credentials(self._directory / "aws-credentials")
         return Zone(
             name=ZONE,
@@ -332,7 +331,7 @@ class CloudDNSWorld(ProviderWorld):
         super().__init__(CloudDNSFake(APEX, **{"rate": 2000.0, "burst": 2000.0, "account": account, **told}))
         self._directory = directory
 
-    def _entry(self, servers: tuple[Server, ...]) -> Zone:
+    def _entry(self, servers: tuple[ZoneServer, ...]) -> Zone:
         return Zone(
             name=ZONE,
             apex=APEX,
@@ -422,7 +421,7 @@ async def values_at(zone: DNSZone, names: Sequence[RecordSet]) -> dict[str, tupl
 
 
 async def ask_on(
-    server: Server, name: str, allowed: set[tuple[str, ...]], stop: asyncio.Event, seen: list[int]
+    server: ZoneServer, name: str, allowed: set[tuple[str, ...]], stop: asyncio.Event, seen: list[int]
 ) -> None:
     """Ask one server by DNS for a name's addresses, again and again. `seen`: (answers, of them none of the `allowed` sets).
 

@@ -18,7 +18,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage
 from failover.model.steps import ScaleStep
 from failover.model.verdict import Evidence, IntermittentFailure, Judgement
-from failover.planner.intermittent import only_if_carried
+from failover.planner.intermittent import with_floor_for_partial_outage
 from tests.execution.worlds import (
     ALL_WELL,
     NORTH,
@@ -108,7 +108,7 @@ def test_clients_stay_where_more_replicas_would_be_missing_than_requests_fail() 
     """A dead region's clients would move in any case: `partial` says so."""
     plan = steering()
     (part,) = plan.applications
-    rules = only_if_carried(
+    rules = with_floor_for_partial_outage(
         replace(policy().applications[0], on_shortage=OnShortage.PARTIAL, floor=50),
         lost=part.lost,
         demand=part.demand,

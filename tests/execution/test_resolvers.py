@@ -27,7 +27,7 @@ from failover.model.journal import (
 from failover.model.policy import Policy
 from failover.model.records import ServerAnswer
 from failover.model.steps import ChangeRecordsStep
-from failover.model.zones import NameServer
+from failover.model.zones import ZoneServer
 from tests.execution.test_crash_properties import STORIES, shell, world_of
 from tests.execution.test_step_gate import PLAN, run_with
 from tests.execution.worlds import WALL, journal, policy
@@ -39,7 +39,7 @@ SERVED_S = 10.0
 
 def with_resolvers() -> Policy:
     made = policy()
-    zones = tuple(replace(zone, resolvers=(NameServer(address="192.0.2.1"),)) for zone in made.zones)
+    zones = tuple(replace(zone, resolvers=(ZoneServer(address="192.0.2.1"),)) for zone in made.zones)
     return replace(made, zones=zones)
 
 

@@ -16,12 +16,12 @@ from failover.kube.fence import FENCE_NAME
 from failover.kube.objects import autoscaler_path, object_path
 from failover.kube.rbac import fence_policy, manifest
 from failover.lab.certificates import write_certificates
-from failover.lab.kubeapi.access import EVERYTHING, Access
+from failover.lab.kubeapi.access import EVERYTHING, TokenTable
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ObjectStore
 from failover.lab.kubeapi.server import ApiServer
 from failover.lab.region import create_objects
-from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
+from failover.lab.simulation.controller_processes import ProcessClock, SimProcess
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
@@ -287,7 +287,7 @@ async def the_simulated_one(folder: Path) -> AsyncIterator[Place]:
     place.ready_s = place.stop_s = 0.1
     place.workloads.clear()
     place.add(WEB, 2)
-    process = ControllerProcess(holder="controller-1", clock=ProcessClock(world.clock), paths=world.paths)
+    process = SimProcess(holder="controller-1", clock=ProcessClock(world.clock), paths=world.paths)
     port = SimClusterPort(world, place, process)
     yield TwinPlace(cluster=port, least=port, world=place)
 
@@ -304,7 +304,7 @@ async def the_lab(folder: Path) -> AsyncIterator[Place]:
     certificates = write_certificates(folder, ["127.0.0.1"], ["localhost"])
     store = ObjectStore()
     create_objects(store, LAB_CLUSTER | {"nodes": 3}, [{"namespace": "shop", "name": "web", "replicas": 2}])
-    access = Access({"everything": ("admin", EVERYTHING)})
+    access = TokenTable({"everything": ("admin", EVERYTHING)})
     kubelets = Kubelets(store=store, ready_s=0.1)
     server = ApiServer(store, access, kubelets, host="127.0.0.1", port=0, tls=certificates.server())
     await server.start()

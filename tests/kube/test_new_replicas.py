@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.new_replicas import Surroundings
+from failover.kube.new_replicas import PodEnvironment
 from failover.kube.nodes import free_nodes
 from failover.kube.objects import workload_state
 from failover.kube.pages import PageDecoder
@@ -64,7 +64,7 @@ def inventory(
     item = {"metadata": {"name": "web"}, "spec": {"replicas": 1, "template": template}}
     free = free_nodes(seen.ready(), {})
     pools = NodePools(seen.ready(), free)
-    state = Surroundings(running, pools, rules).complete(workload_state(WEB, item, []), item)
+    state = PodEnvironment(running, pools, rules).complete(workload_state(WEB, item, []), item)
     whole = ClusterInventory(
         cluster=ClusterName("c"),
         uid="u",

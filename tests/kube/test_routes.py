@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.routes import Route, example_path, routes_of
+from failover.kube.routes import IngressRoute, example_path, routes_of
 from tests.federation.newcomer import thing
 
 SERVICES = [
@@ -27,7 +27,7 @@ def rule(host: str, path: str = "/", service: str = "web") -> dict[str, Any]:
     return {"host": host, "http": {"paths": [{"path": path, "backend": backend(service)}]}}
 
 
-def urls(routes: list[Route]) -> list[str]:
+def urls(routes: list[IngressRoute]) -> list[str]:
     return [
         f"{'https' if one.tls else 'http'}://{one.host}:{one.port}{one.path}"
         for one in (route.request for route in routes if route.declared)
@@ -72,7 +72,7 @@ def test_the_requests_of_an_ingress(spec: dict[str, Any], expected: list[str]) -
     assert urls(routes_of(services=SERVICES, ingresses=[ingress])) == expected
 
 
-def of_http_route(parent: dict[str, Any], **spec: Any) -> list[Route]:
+def of_http_route(parent: dict[str, Any], **spec: Any) -> list[IngressRoute]:
     status = {"addresses": [{"type": "Hostname", "value": "gateway.example.test"}]}
     gateway = thing("v1", "Gateway", "edge/main", spec={"listeners": LISTENERS}, status=status)
     spec = {"rules": [{"backendRefs": [{"name": "web"}]}], **spec}

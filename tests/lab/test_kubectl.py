@@ -12,7 +12,7 @@ import trustme
 import yaml
 
 from failover.kube.rbac import manifest
-from failover.lab.kubeapi.access import EVERYTHING, Access, Rule
+from failover.lab.kubeapi.access import EVERYTHING, AccessRule, TokenTable
 from failover.lab.kubeapi.kinds import KINDS
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ObjectStore
@@ -22,7 +22,7 @@ from failover.lab.region import create_objects
 from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import policy
 
-USERS = {"all": ("root", EVERYTHING), "few": ("viewer", (Rule(("list",), ("pods",), "shop"),))}
+USERS = {"all": ("root", EVERYTHING), "few": ("viewer", (AccessRule(("list",), ("pods",), "shop"),))}
 
 
 @asynccontextmanager
@@ -34,7 +34,7 @@ async def a_cluster(tmp_path: Path, token: str = "all") -> AsyncIterator[aiohttp
     authority.issue_cert("127.0.0.1").configure_cert(tls)
     store = ObjectStore()
     create_objects(store, LAB_CLUSTER, [{"namespace": "shop", "name": "web", "replicas": 2}])
-    server = ApiServer(store, Access(USERS), Kubelets(store=store), host="127.0.0.1", port=0, tls=tls)
+    server = ApiServer(store, TokenTable(USERS), Kubelets(store=store), host="127.0.0.1", port=0, tls=tls)
     await server.start()
     trust = ssl.create_default_context()
     authority.configure_trust(trust)

@@ -17,7 +17,7 @@ import dns.tsig
 import dns.update
 import pytest
 
-from failover.lab.nameserver import Content, NameServer, empty_zone
+from failover.lab.nameserver import NameServer, ZoneContent, empty_zone
 from failover.lab.nameserver.content import with_records
 from tests.support.tsig import new_key
 
@@ -150,7 +150,7 @@ async def test_garbage_gets_formerr_or_nothing_and_the_server_lives(server: Name
     assert (await ask(server, "example.test", "SOA")).answer
 
 
-def with_update(content: Content, **kinds: object) -> tuple[dns.rcode.Rcode, Content]:
+def with_update(content: ZoneContent, **kinds: object) -> tuple[dns.rcode.Rcode, ZoneContent]:
     """Apply one update, built by `method=arguments` pairs, as it is after the wire."""
     message = update(None)
     for method, arguments in kinds.items():

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover.lab.nameserver import empty_zone
-from failover.lab.nameserver.content import Content, Records, with_records
+from failover.lab.nameserver.content import RRset, ZoneContent, with_records
 from failover.lab.nameserver.faults import Faults
 from failover.lab.nameserver.messages import Responder
 from failover.lab.nameserver.plain import plain_answer
@@ -17,7 +17,7 @@ from failover.lab.nameserver.plain import plain_answer
 APEX = dns.name.from_text("example.test")
 
 
-def zone() -> Content:
+def zone() -> ZoneContent:
     made = empty_zone("example.test")
     for name, kind, values in (
         ("shop", "A", ("192.0.2.2", "192.0.2.1")),
@@ -35,8 +35,8 @@ def zone() -> Content:
     choices = tuple(
         (weight, frozenset([rdata])) for weight, rdata in zip((0, 1), sorted(held.rdatas), strict=True)
     )
-    weighted = Records(ttl=held.ttl, rdatas=held.rdatas, choices=choices)
-    return Content(apex=made.apex, records={**made.records, key: weighted})
+    weighted = RRset(ttl=held.ttl, rdatas=held.rdatas, choices=choices)
+    return ZoneContent(apex=made.apex, records={**made.records, key: weighted})
 
 
 ZONES = {APEX: zone()}

@@ -11,7 +11,7 @@ import pytest
 
 from failover.controller.clock import SystemClock
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, Throttled, Unavailable
-from failover.model.notifier import Event, Message, Notifier, NotifierType
+from failover.model.notifier import Message, MessageEvent, Notifier, NotifierType
 from failover.notifiers.sender import NetworkSender
 from failover.paging.requests import signature
 from tests.notifiers.standins import ROUTING_KEY, SLACK_PATH, StandIns, markup_in, write_reply
@@ -19,7 +19,7 @@ from tests.notifiers.standins import ROUTING_KEY, SLACK_PATH, StandIns, markup_i
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 MESSAGE = Message(
     key="failover/test/incident/north",
-    event=Event.FIRING,
+    event=MessageEvent.FIRING,
     fleet="test",
     code="incident",
     severity="page",
@@ -81,7 +81,7 @@ async def test_pagerduty_takes_the_longest_message_and_resolves_it_under_its_key
     await send(notifier, message)
     await send(notifier, message)
     assert len(standins.pages) == len(standins.incidents) == 1
-    await send(notifier, replace(message, event=Event.RESOLVED, ended=NOW))
+    await send(notifier, replace(message, event=MessageEvent.RESOLVED, ended=NOW))
     assert not standins.incidents
     with pytest.raises(Rejected, match="HTTP 400: Invalid routing key"):
         await send(pagerduty(standins, tmp_path, "f" * 32), message)
@@ -109,7 +109,7 @@ async def test_a_webhook_is_signed_and_each_attempt_has_the_same_id(
     assert known == "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=", "the test vector of Standard Webhooks"
     file = private(tmp_path / "secret", f"{SECRET}\r\n", "utf-16")
     notifier = Notifier(name="hook", type=NotifierType.WEBHOOK, url=f"{standins.url}/hook", secret_file=file)
-    for message in (MESSAGE, MESSAGE, replace(MESSAGE, event=Event.RESOLVED, ended=NOW)):
+    for message in (MESSAGE, MESSAGE, replace(MESSAGE, event=MessageEvent.RESOLVED, ended=NOW)):
         await send(notifier, message)
     first, again, resolved = (one.headers["webhook-id"] for one in standins.taken)
     assert first == again != resolved

@@ -22,7 +22,7 @@ from failover.model.drills import (
     Lag,
     Recovery,
 )
-from failover.model.notifier import Event
+from failover.model.notifier import MessageEvent
 from failover.model.policy import DataProbe
 from failover.status.condition import Condition
 from failover.status.conditions import conditions_of, is_healthy
@@ -67,7 +67,7 @@ def headline(fleet: TwinFleet) -> str:
     return ": ".join(headline_of(fleet.controller.status(), list(conditions(fleet).values())))
 
 
-def chat(fleet: TwinFleet) -> list[tuple[Event, str]]:
+def chat(fleet: TwinFleet) -> list[tuple[MessageEvent, str]]:
     return [
         (one.message.event, one.message.title) for one in fleet.receivers.received if one.notifier == "chat"
     ]
@@ -125,8 +125,8 @@ def test_a_drill_is_shown_told_once_across_leaders_and_never_pages(
         fleet.clock.wall_offset = timedelta(hours=1)
         await fleet.clock.sleep(180)
         assert [one for one in chat(fleet) if "rill" in one[1]] == [
-            (Event.FIRING, "Drill monthly of region/north has begun"),
-            (Event.FIRING, "Drill monthly of region/north passed"),
+            (MessageEvent.FIRING, "Drill monthly of region/north has begun"),
+            (MessageEvent.FIRING, "Drill monthly of region/north passed"),
         ]
         assert "drill/" not in await fleet.controller.notifications.outbox_text()
         assert (log.pages, fleet.receivers.pages("pager")) == ([], [])
@@ -148,7 +148,7 @@ def test_a_pause_in_the_drain_pages_nobody_and_a_stop_leaves_a_warning(stopped: 
         await ended(fleet)
         assert set(conditions(fleet)) == ({"drill-failed"} if stopped else set())
         assert is_healthy(conditions(fleet).values())
-        assert ((Event.FIRING, "Drill monthly of region/north was stopped") in chat(fleet)) == stopped
+        assert ((MessageEvent.FIRING, "Drill monthly of region/north was stopped") in chat(fleet)) == stopped
         assert (fleet.log.pages, fleet.receivers.pages("pager")) == ([], [])
 
     play(story)

@@ -8,7 +8,7 @@ import pytest
 from failover.lab.virtual import run_virtual
 from failover.model.errors import OutcomeUnknown, Rejected, StoreUnavailable, Throttled, Unavailable
 from failover.model.journal import RunState
-from failover.model.notifier import Event, Notifier, NotifierType
+from failover.model.notifier import MessageEvent, Notifier, NotifierType
 from failover.model.policy import Mode
 from failover.model.timing import Timing
 from failover.status.conditions import conditions_of
@@ -180,8 +180,8 @@ def test_heartbeats_come_while_a_controller_acts_and_alerts_are_repeated() -> No
         fleet = await a_told_fleet(switch, Notifier(name="alerts", type=NotifierType.ALERTMANAGER))
         fleet.kill_cluster("north-1")
         await fleet.clock.sleep(200)
-        assert events(fleet, "switch") == [Event.HEARTBEAT] * 4
-        assert events(fleet, "alerts") == [Event.FIRING] * 4
+        assert events(fleet, "switch") == [MessageEvent.HEARTBEAT] * 4
+        assert events(fleet, "alerts") == [MessageEvent.FIRING] * 4
         await fleet.crash()
         await fleet.clock.sleep(200)
         assert len(fleet.receivers.received) == 8

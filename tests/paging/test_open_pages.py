@@ -11,9 +11,9 @@ from failover.lab.twins.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.fence_copies import CopyKey, text_of_copy
 from failover.model.ids import ClusterName
-from failover.model.notifier import Event
+from failover.model.notifier import MessageEvent
 from failover.paging.open_pages import PAGES_BYTES_MAX, PageCopy, adopt, fitting, open_pages, page_copy_in
-from failover.paging.outbox import Delivery, Outbox, Thread, waiting
+from failover.paging.outbox import Outbox, PageDelivery, Thread, waiting
 from failover.paging.topics import Topic
 from tests.controller.test_baseline_copies import restore
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
@@ -23,7 +23,7 @@ NOON = datetime(2026, 1, 1, 12, tzinfo=UTC)
 TOPIC = Topic(
     key="refused", code="refused", severity="page", title="A run was refused", details=("A detail.",)
 )
-SENT = Thread(topic=TOPIC, began=NOON, deliveries=(Delivery(notifier="pager", fired=True),))
+SENT = Thread(topic=TOPIC, began=NOON, deliveries=(PageDelivery(notifier="pager", fired=True),))
 (PAGE,) = open_pages(Outbox(threads=(SENT,)))
 LATER = NOON + timedelta(minutes=1)
 
@@ -33,7 +33,7 @@ def copied(fleet: TwinFleet, cluster: str = "west-1") -> set[str]:
     return {one.key for one in copy.pages} if copy else set()
 
 
-def messages(fleet: TwinFleet, notifier: str) -> list[Event]:
+def messages(fleet: TwinFleet, notifier: str) -> list[MessageEvent]:
     received = (one for one in fleet.receivers.received if one.notifier == notifier)
     return [one.message.event for one in received if one.message.key.endswith(INCIDENT)]
 
@@ -51,12 +51,12 @@ def test_a_page_that_was_sent_after_the_backup_is_resolved_and_wakes_nobody_agai
         await restore(fleet, backup)
         if still_lost:
             await fleet.clock.sleep(200)
-            assert Event.RESOLVED not in messages(fleet, "pager")
+            assert MessageEvent.RESOLVED not in messages(fleet, "pager")
             fleet.revive_cluster("north-1")
-        await fleet.until(lambda: Event.RESOLVED in messages(fleet, "pager"), seconds=600, step=1.0)
+        await fleet.until(lambda: MessageEvent.RESOLVED in messages(fleet, "pager"), seconds=600, step=1.0)
         await fleet.until(lambda: INCIDENT not in copied(fleet), seconds=5)
         assert fleet.receivers.pages("pager").count(INCIDENT) == 1
-        assert messages(fleet, "chat") == [Event.FIRING, Event.RESOLVED]
+        assert messages(fleet, "chat") == [MessageEvent.FIRING, MessageEvent.RESOLVED]
         await fleet.stop()
 
     run_virtual(story())
@@ -76,7 +76,7 @@ def test_the_pages_of_a_controller_without_store_and_lease_are_resolved_after_it
         fleet.revive_cluster("north-1")
         fleet.boot()
         await fleet.until(lambda: not fleet.receivers.open and not copied(fleet), seconds=500, step=1.0)
-        assert messages(fleet, "pager") == [Event.FIRING, Event.RESOLVED]
+        assert messages(fleet, "pager") == [MessageEvent.FIRING, MessageEvent.RESOLVED]
         await fleet.stop()
 
     run_virtual(story())
@@ -120,7 +120,7 @@ def test_an_outdated_copy_neither_repeats_a_resolution_nor_hides_the_next_page(s
             fleet.boot()
             await fleet.until(lambda: INCIDENT not in copied(fleet), seconds=30)
             await fleet.clock.sleep(200)
-            assert messages(fleet, "pager") == [Event.FIRING, Event.RESOLVED]
+            assert messages(fleet, "pager") == [MessageEvent.FIRING, MessageEvent.RESOLVED]
         else:
             fleet.kill_cluster("north-1")
             await restore(fleet, backup)
@@ -149,12 +149,17 @@ def test_no_page_waits_for_the_copy(monkeypatch: pytest.MonkeyPatch) -> None:
     [
         (SENT, []),
         (replace(SENT, began=LATER), []),
-        (replace(SENT, began=LATER, deliveries=(Delivery(notifier="pager"),)), [Event.FIRING]),
-        (replace(SENT, began=LATER, ended=LATER, deliveries=()), [Event.RESOLVED]),
-        (replace(SENT, ended=LATER, deliveries=(Delivery(notifier="pager", fired=True, resolved=True),)), []),
+        (replace(SENT, began=LATER, deliveries=(PageDelivery(notifier="pager"),)), [MessageEvent.FIRING]),
+        (replace(SENT, began=LATER, ended=LATER, deliveries=()), [MessageEvent.RESOLVED]),
+        (
+            replace(
+                SENT, ended=LATER, deliveries=(PageDelivery(notifier="pager", fired=True, resolved=True),)
+            ),
+            [],
+        ),
     ],
 )
-def test_a_page_joins_the_thread_that_has_its_key(own: Thread, owed: list[Event]) -> None:
+def test_a_page_joins_the_thread_that_has_its_key(own: Thread, owed: list[MessageEvent]) -> None:
     outbox = adopt(Outbox(threads=(own,)), [PAGE], {"pager"})
     assert [one.id for one in outbox.threads] == [own.id]
     assert [event for _, event in waiting(outbox, "pager")] == owed
@@ -162,9 +167,9 @@ def test_a_page_joins_the_thread_that_has_its_key(own: Thread, owed: list[Event]
 
 
 def test_a_page_that_was_on_its_way_is_sent_before_it_is_resolved() -> None:
-    sending = replace(SENT, ended=LATER, deliveries=(Delivery(notifier="pager"),))
+    sending = replace(SENT, ended=LATER, deliveries=(PageDelivery(notifier="pager"),))
     outbox = adopt(Outbox(), open_pages(Outbox(threads=(sending,))), {"pager"})
-    assert [event for _, event in waiting(outbox, "pager")] == [Event.FIRING]
+    assert [event for _, event in waiting(outbox, "pager")] == [MessageEvent.FIRING]
 
 
 def test_a_page_of_a_notifier_that_was_removed_is_not_adopted() -> None:

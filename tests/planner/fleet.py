@@ -44,7 +44,7 @@ from failover.model.snapshot import Cordon, Displacement, Needed, Reservation, S
 from failover.model.steps import Step, is_change
 from failover.model.time import Now
 from failover.model.verdict import Judgement, SignalState, SignalView, Verdict, VerdictKind
-from failover.model.zones import DNSName, NameServer, Publish, Zone
+from failover.model.zones import DNSName, Publish, Zone, ZoneServer
 from failover.planner import plan
 
 WALL = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)
@@ -245,7 +245,7 @@ class World:
 
     @property
     def policy(self) -> Policy:
-        server = NameServer(address="192.0.2.53")
+        server = ZoneServer(address="192.0.2.53")
         return Policy(
             generation="0123456789abcdef",
             fleet=Fleet(

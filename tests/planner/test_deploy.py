@@ -10,10 +10,10 @@ from failover.model.objects import (
     ClusterObjects,
     FieldConflict,
     ObjectRef,
+    ObjectStanding,
     ObjectState,
     OwnedObject,
     Release,
-    Standing,
     WantedObject,
     object_of,
 )
@@ -109,7 +109,7 @@ def test_a_first_deploy_creates_everything_in_order_and_divides_the_replicas() -
 def test_a_second_deploy_changes_nothing() -> None:
     made = deploy(everywhere(3, 3, 3))
     assert made.is_empty
-    assert {row.standing for part in made.applications for row in part.objects} == {Standing.SAME}
+    assert {row.standing for part in made.applications for row in part.objects} == {ObjectStanding.SAME}
 
 
 def test_a_higher_number_is_placed_and_what_runs_stays() -> None:
@@ -163,7 +163,9 @@ def test_fields_of_another_manager_stay_until_a_person_says_so() -> None:
     edited = there(SETTINGS, conflicts=(conflict,))
     world.objects["east"] = look("east", edited, *(there(item) for item in ALL if item != SETTINGS))
     made = deploy(world)
-    (row,) = [row for part in made.applications for row in part.objects if row.standing is Standing.CONFLICT]
+    (row,) = [
+        row for part in made.applications for row in part.objects if row.standing is ObjectStanding.CONFLICT
+    ]
     assert made.is_empty
     assert row.detail == ".data.greeting belongs to kubectl-edit"
     (step,) = deploy(world, overrides=("conflict",)).steps
@@ -177,7 +179,9 @@ def test_what_no_manifest_names_any_more_stays_and_is_told() -> None:
     world.objects["east"] = look("east", there(old), *(there(item) for item in ALL))
     made = deploy(world)
     assert made.is_empty
-    assert [row.object for row in made.applications[0].objects if row.standing is Standing.EXTRA] == [old]
+    assert [row.object for row in made.applications[0].objects if row.standing is ObjectStanding.EXTRA] == [
+        old
+    ]
 
 
 def lost_east() -> World:

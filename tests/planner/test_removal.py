@@ -12,11 +12,11 @@ from failover.model.objects import (
     Listing,
     ObjectAction,
     ObjectRef,
+    ObjectStanding,
     ObjectState,
     Occupant,
     OwnedObject,
     RemovalFacts,
-    Standing,
 )
 from failover.model.plan import Plan, RunKind
 from failover.model.snapshot import Needed
@@ -95,7 +95,7 @@ def test_a_cluster_that_cannot_be_asked_delays_no_other() -> None:
     made = delete(world)
     assert {step.cluster for step in made.steps if isinstance(step, ObjectStep)} == {"east"}
     rows = [row for part in made.applications for row in part.objects]
-    assert {row.cluster for row in rows if row.standing is Standing.OWED} == {"north", "west"}
+    assert {row.cluster for row in rows if row.standing is ObjectStanding.OWED} == {"north", "west"}
 
 
 def test_nothing_goes_while_names_send_clients_there() -> None:
@@ -165,7 +165,7 @@ def test_what_is_gone_already_is_only_forgotten() -> None:
         for row in part.objects
         if row.cluster == "north"
     }
-    assert (rows[WEB].standing, rows[WEB].action) == (Standing.MISSING, ObjectAction.DELETE)
+    assert (rows[WEB].standing, rows[WEB].action) == (ObjectStanding.MISSING, ObjectAction.DELETE)
     assert rows[WEB].detail == "gone already"
     assert isinstance(found.owned[0], OwnedObject)
 

@@ -14,7 +14,7 @@ from failover.model.verdict import VerdictKind, Vote, VoteView
 from failover.planner.fleet_view import published_values
 from failover.planner.latest_probes import LatestProbes
 from failover.planner.records.clients import clients_of
-from failover.planner.worse_off import Comparison
+from failover.planner.worse_off import ServedShares
 from tests.planner.fleet import (
     EAST,
     NORTH,
@@ -166,7 +166,7 @@ def test_a_run_waits_for_the_next_probe_of_a_gaining_cluster_whose_newest_one_ha
     world = probed(fleet(), WEST, VerdictKind.HEALTHY, REFUSED)
     (shop,), values = world.applications, published_values(world.entries)
     (before,) = world.record_sets
-    comparison = Comparison(
+    comparison = ServedShares(
         application=shop,
         clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE),
         needs={},
@@ -205,7 +205,7 @@ def test_a_secondary_stays_on_while_its_primary_fails(primary: Outcome, refused:
     members = tuple(Member(value=one, records=(), secondary=one == address(WEST)) for one in pair.values)
     before = replace(pair, routing=Routing.FAILOVER, weights=(1, 1), members=members)
     after = replace(before, weights=tuple(int(not one.secondary) for one in members))
-    comparison = Comparison(
+    comparison = ServedShares(
         application=shop,
         clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE),
         needs={},

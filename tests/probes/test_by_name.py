@@ -10,16 +10,19 @@ from failover.lab.nameserver import Faults, NameServer, empty_zone
 from failover.model import zones
 from failover.model.codec import canonical_json
 from failover.model.ids import ClusterName
-from failover.model.observation import ByName, Outcome, Place, ProbeResult, Signal
+from failover.model.observation import ByName, ClusterAddresses, Outcome, ProbeResult, Signal
 from failover.model.records import RecordType
 from failover.probes import ProberSet, build_definitions
-from failover.probes.check_definitions import CheckBuilder, Duty
+from failover.probes.check_definitions import CheckBuilder, CheckScope
 from tests.probes.servers import HOST, LOOPBACK, Site, definition, site
 from tests.support.policies import policy
 
 APEX, SHOP, CLOSED = "example.test", "shop.example.test", "127.0.0.2"
 NORTH, SOUTH = ClusterName("north-1"), ClusterName("south-1")
-PLACES = (Place(cluster=NORTH, targets=(f"north.{APEX}",)), Place(cluster=SOUTH, targets=(CLOSED,)))
+PLACES = (
+    ClusterAddresses(cluster=NORTH, targets=(f"north.{APEX}",)),
+    ClusterAddresses(cluster=SOUTH, targets=(CLOSED,)),
+)
 
 
 @dataclass
@@ -32,7 +35,7 @@ class World:
         self.server.set_records(APEX, f"{name}.", kind, ttl, *values)
 
     async def ask(self, timeout_s: float = 10.0) -> ProbeResult:
-        resolvers = (zones.NameServer(address=HOST, port=self.server.port),)
+        resolvers = (zones.ZoneServer(address=HOST, port=self.server.port),)
         asked = ByName(name=f"{SHOP}.", resolvers=resolvers, places=PLACES)
         return await self.prober.probe(
             definition(
@@ -103,7 +106,7 @@ def test_both_types_of_a_wildcard_are_one_series_and_other_probes_keep_their_for
     builder = CheckBuilder(
         policy=promising, read_ca=str, members={(name.name, NORTH): ("Balancer.example.net.",)}
     )
-    _, (request,) = builder.build({shop.name: Duty()})
+    _, (request,) = builder.build({shop.name: CheckScope()})
     assert request.key == (name.name, "shop", "N")
     assert request.address == request.host == request.server_name == f"probe.{APEX}"
     assert request.by_name is not None

@@ -12,7 +12,7 @@ from failover.model.observation import ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.packed_checks import pack, unpack
 from failover.model.policy import DataProbe, Policy
 from failover.probes import ProberSet
-from failover.probes.check_definitions import CHECKS_PER_S, CheckBuilder, Duty
+from failover.probes.check_definitions import CHECKS_PER_S, CheckBuilder, CheckScope
 from tests.probes.servers import LOOPBACK, Authority, closed_port, definition, raw, site
 from tests.support.policies import policy, with_others
 
@@ -112,7 +112,7 @@ async def test_client_certificates_and_other_protocols_never_pass() -> None:
 
 
 def built(made: Policy) -> tuple[tuple[ProbeDefinition, ...], tuple[ProbeDefinition, ...]]:
-    everywhere = Duty(serving=frozenset(ClusterName(one.name) for one in made.fleet.clusters))
+    everywhere = CheckScope(serving=frozenset(ClusterName(one.name) for one in made.fleet.clusters))
     builder = CheckBuilder(policy=made, read_ca=str, members={})
     return builder.build({one.name: everywhere for one in made.applications})
 

@@ -12,7 +12,7 @@ from failover.lab.nameserver import NameServer, empty_zone
 from failover.model import zones
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.kept_connections import KeptCount, KeptTarget
-from failover.model.observation import ByName, Outcome, Place, ProbeDefinition, ProbeKind, Signal
+from failover.model.observation import ByName, ClusterAddresses, Outcome, ProbeDefinition, ProbeKind, Signal
 from failover.probes import ProberSet
 from failover.probes.http import BODY_MAX, KEPT_BODY_MAX
 from failover.probes.kept_client import KeptClient
@@ -20,7 +20,7 @@ from tests.probes.servers import HOST, LOOPBACK, Authority, definition
 
 APEX, SHOP, OTHER = "example.test", "shop.example.test", "127.0.0.2"
 NORTH, SOUTH = ClusterName("north-1"), ClusterName("south-1")
-PLACES = (Place(cluster=NORTH, targets=(HOST,)), Place(cluster=SOUTH, targets=(OTHER,)))
+PLACES = (ClusterAddresses(cluster=NORTH, targets=(HOST,)), ClusterAddresses(cluster=SOUTH, targets=(OTHER,)))
 TARGET = KeptTarget(application=ApplicationName("shop"), name=f"{SHOP}.", cluster=NORTH, hosts=(HOST,))
 
 
@@ -94,7 +94,7 @@ async def world(request: pytest.FixtureRequest) -> AsyncIterator[World]:
     first = await asyncio.start_server(north.serve, HOST, 0, ssl=tls)
     port = first.sockets[0].getsockname()[1]
     second = await asyncio.start_server(south.serve, OTHER, port, ssl=tls)
-    resolvers = (zones.NameServer(address=HOST, port=names.port),)
+    resolvers = (zones.ZoneServer(address=HOST, port=names.port),)
     asked = definition(
         port,
         request.param,

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from failover.model.observation import Outcome, ProbeKind
 from failover.probes import build_definitions
-from failover.probes.names import Names
+from failover.probes.names import NameCache
 from failover.probes.prober import ProberSet
 from tests.probes.servers import HOST, LOOPBACK, definition, site
 from tests.support.policies import policy
@@ -39,7 +39,7 @@ def test_the_definition_holds_the_name_and_no_address() -> None:
 
 async def test_a_probe_follows_the_name_and_one_that_does_not_resolve_is_our_fault() -> None:
     resolver = Resolver()
-    prober = ProberSet(allow_cidrs=LOOPBACK, names=Names(resolver))
+    prober = ProberSet(allow_cidrs=LOOPBACK, names=NameCache(resolver))
     async with site() as there:
         for addresses, outcome, partly in (
             ((HOST,), Outcome.OK, False),
@@ -67,7 +67,7 @@ async def test_the_allowed_ranges_guard_the_addresses_of_a_name() -> None:
 
 async def test_a_resolver_that_hangs_is_asked_once_and_counts_against_no_cluster() -> None:
     resolver = Resolver(HOST)
-    prober = ProberSet(allow_cidrs=LOOPBACK, names=Names(resolver))
+    prober = ProberSet(allow_cidrs=LOOPBACK, names=NameCache(resolver))
     async with site() as there:
         patient = definition(there.port, ProbeKind.TCP, address=BALANCER)
         resolver.answers.clear()

@@ -157,3 +157,17 @@ def test_the_top_level_is_what_it_should_be() -> None:
     top = {name_of(path).split("/")[0] for path in FILES}
     folders = {name for name in top if (ROOT / name).is_dir()}
     assert folders == {".ci", "deploy", "docs", "failover", "policies", "runbooks", "tests"}
+
+
+def test_a_type_name_means_one_thing() -> None:
+    """Two modules may spell out the same alias, such as `Row = dict[str, Any]`."""
+    meanings: dict[str, set[str]] = {}
+    for path in SOURCES:
+        for node in ast.parse(path.read_text()).body:
+            match node:
+                case ast.ClassDef(name=name):
+                    meanings.setdefault(name, set()).add(name_of(path))
+                case ast.Assign(targets=[ast.Name(id=name)], value=ast.Subscript() | ast.BinOp() as value):
+                    if name[0].isupper() and not name.isupper():
+                        meanings.setdefault(name, set()).add(ast.unparse(value))
+    assert {name: found for name, found in meanings.items() if len(found) > 1} == {}

@@ -4,7 +4,7 @@ import json
 import sys
 from pathlib import Path
 
-from failover.controller.stored_policy import Revision, save_revision
+from failover.controller.stored_policy import PolicyRevision, save_revision
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.policy import load
@@ -16,7 +16,7 @@ async def record(folder: Path) -> None:
     disk, clock = StoreDisk(), VirtualClock()
     bundle = bundle_of(load(folder, elsewhere=True), folder, b"key")
     result = load_bundle(bundle)
-    revision = Revision(number=1, by="admin", at=clock.now().wall, generation=result.policy.generation)
+    revision = PolicyRevision(number=1, by="admin", at=clock.now().wall, generation=result.policy.generation)
     await save_revision(TwinStore(disk, clock), bundle, revision, None)
     print(json.dumps(disk.documents))
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from failover.lab.simulation.controller_processes import ControllerProcess
+from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.fleet import SHAPES, WEB, ZONE
 from failover.lab.simulation.player import ScheduledFault, play
 from failover.lab.simulation.simulated_ports import SimClusterPort, SimZonePort
@@ -137,7 +137,7 @@ def test_of_two_controllers_one_is_cut_off() -> None:
     in_a_world(story)
 
 
-async def reached(world: SimulatedWorld, process: ControllerProcess) -> list[str]:
+async def reached(world: SimulatedWorld, process: SimProcess) -> list[str]:
     """What a life reaches: clusters, the primary name server, servers that answer its read-back."""
     zone = next(iter(world.zones.values()))
     asked = [SimClusterPort(world, place, process).inventory([WEB]) for place in world.clusters.values()]

@@ -15,15 +15,15 @@ from failover.lab.simulation.findings import HARM_OF_ORACLES, Harm, Violation
 from failover.lab.simulation.judge.record import (
     FOREIGN,
     NO_ADDRESS,
-    Change,
-    Ending,
-    Endpoint,
+    BeforeAndAfter,
     Failures,
-    Fleet,
-    Record,
-    Replicas,
+    JudgedChange,
+    JudgedFleet,
+    JudgeRecord,
+    PageableFault,
     Second,
-    Trouble,
+    ServedPlace,
+    WorkloadCounts,
     failures_of,
 )
 from failover.lab.simulation.judge.rules import judge
@@ -31,21 +31,23 @@ from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
 from failover.lab.simulation.player import Result
 from failover.lab.simulation.unfixed import UnfixedError, read_unfixed
 
-WELL = Endpoint(answers=1.0, carries=0.75)
+WELL = ServedPlace(answers=1.0, carries=0.75)
 FAILING = {"shop": Failures(dead_addresses=0.3)}
 PAGE = frozenset({"loss/region/north"})
-FLEET = Fleet(replicas={"web": {"a": Replicas(4), "b": Replicas(4)}}, published={"shop": frozenset("ab")})
+FLEET = JudgedFleet(
+    replicas={"web": {"a": WorkloadCounts(4), "b": WorkloadCounts(4)}}, published={"shop": frozenset("ab")}
+)
 
 
-def notes(seconds: range = range(0), total: int = 300, **during: Any) -> Record:
+def notes(seconds: range = range(0), total: int = 300, **during: Any) -> JudgeRecord:
     """A fleet in which all is well, except in these seconds."""
     well = [Second(at=float(at), failures={"shop": Failures()}) for at in range(total)]
-    return Record(
+    return JudgeRecord(
         ttl_s={"shop": 5}, seconds=[one._replace(**during) if one.at in seconds else one for one in well]
     )
 
 
-def found(record: Record) -> list[tuple[str, Harm]]:
+def found(record: JudgeRecord) -> list[tuple[str, Harm]]:
     return [(one.check, one.harm) for one in judge(record)]
 
 
@@ -63,7 +65,9 @@ def found(record: Record) -> list[tuple[str, Harm]]:
         ({NO_ADDRESS: 1.0}, WELL, Failures(dead_addresses=1.0)),
     ],
 )
-def test_requests_fail_by_four_causes(shares: dict[str, float], second: Endpoint, expected: Failures) -> None:
+def test_requests_fail_by_four_causes(
+    shares: dict[str, float], second: ServedPlace, expected: Failures
+) -> None:
     assert failures_of(shares, {"a": WELL, "b": second}) == expected
 
 
@@ -84,16 +88,16 @@ def test_requests_fail_by_four_causes(shares: dict[str, float], second: Endpoint
         (notes(range(50, 64), pages=PAGE), []),
         (notes(range(50, 65), pages=PAGE, broken=True), []),
         (replace(notes(range(50, 65), pages=PAGE), commands=[64.0]), []),
-        (replace(notes(range(50, 65), pages=PAGE), troubles=[Trouble(name="crash", began=10.0)]), []),
-        (replace(notes(range(50, 65), pages=PAGE), troubles=[Trouble(name="path", began=1.0, ended=47.0)]), []),
-        (replace(notes(range(50, 65), pages=PAGE), troubles=[Trouble(name="path", began=1.0, ended=45.0)]), [("needless-page", Harm.CLIENTS)]),
-        (replace(notes(range(90, 105), pages=PAGE), troubles=[Trouble(name="crash", began=10.0)]), [("needless-page", Harm.CLIENTS)]),
+        (replace(notes(range(50, 65), pages=PAGE), troubles=[PageableFault(name="crash", began=10.0)]), []),
+        (replace(notes(range(50, 65), pages=PAGE), troubles=[PageableFault(name="path", began=1.0, ended=47.0)]), []),
+        (replace(notes(range(50, 65), pages=PAGE), troubles=[PageableFault(name="path", began=1.0, ended=45.0)]), [("needless-page", Harm.CLIENTS)]),
+        (replace(notes(range(90, 105), pages=PAGE), troubles=[PageableFault(name="crash", began=10.0)]), [("needless-page", Harm.CLIENTS)]),
         (notes(range(50, 52), writers=("a", "b")), [("second-writer", Harm.DATA)]),
         (replace(notes(range(50, 52), writers=("a", "b")), second_writer_accepted_at=40.0), []),
         (replace(notes(range(50, 150), writers=("a", "b")), second_writer_accepted_at=40.0), [("unpaged", Harm.CLIENTS)]),
     ],
 )  # fmt: skip
-def test_failures_pages_and_writers_over_time(record: Record, expected: list[tuple[str, Harm]]) -> None:
+def test_failures_pages_and_writers_over_time(record: JudgeRecord, expected: list[tuple[str, Harm]]) -> None:
     assert found(record) == expected
 
 
@@ -104,31 +108,32 @@ def test_failures_pages_and_writers_over_time(record: Record, expected: list[tup
 def test_a_change_harms_if_the_failures_follow_it_and_last(
     failing: range, accepted: bool, harms: bool
 ) -> None:
-    change = Change(
+    change = JudgedChange(
         at=50.0, application="shop", what="a DNS name", run="r1", before=0.0, after=0.3, accepted=accepted
     )
     record = replace(notes(failing, failures=FAILING), changes=[change, change])
     assert found(record) == [("harm", Harm.CLIENTS)] * harms
 
 
-def running(a: Replicas, b: Replicas) -> Fleet:
+def running(a: WorkloadCounts, b: WorkloadCounts) -> JudgedFleet:
     return replace(FLEET, replicas={"web": {"a": a, "b": b}})
 
 
 DIFFERS = [("differs-in-the-end", Harm.LESSER)]
-AUTOSCALED = running(Replicas(4, (2, 5)), Replicas(4, (2, 5)))
-UNEVEN = running(Replicas(5), Replicas(3))
+AUTOSCALED = running(WorkloadCounts(4, (2, 5)), WorkloadCounts(4, (2, 5)))
+UNEVEN = running(WorkloadCounts(5), WorkloadCounts(3))
 
 
-def standby(web: int, cart: int) -> Ending:
+def standby(web: int, cart: int) -> BeforeAndAfter:
     """A person has started 2 replicas of `web` in the empty cluster b. `cart` stays together with `web`."""
 
-    def fleet(**in_b: int) -> Fleet:
+    def fleet(**in_b: int) -> JudgedFleet:
         return replace(
-            FLEET, replicas={name: {"a": Replicas(4), "b": Replicas(one)} for name, one in in_b.items()}
+            FLEET,
+            replicas={name: {"a": WorkloadCounts(4), "b": WorkloadCounts(one)} for name, one in in_b.items()},
         )
 
-    return Ending(
+    return BeforeAndAfter(
         first=fleet(web=0, cart=0),
         last=fleet(web=web, cart=cart),
         set_by_others=frozenset({("web", "b", 2)}),
@@ -139,32 +144,32 @@ def standby(web: int, cart: int) -> Ending:
 @pytest.mark.parametrize(
     ("ending", "expected"),
     [
-        (Ending(first=FLEET, last=FLEET), []),
-        (Ending(first=FLEET, last=running(Replicas(4), Replicas(5))), DIFFERS),
-        (Ending(first=FLEET, last=running(Replicas(4), Replicas(5)), set_by_others=frozenset({("web", "b", 5)})), []),
-        (Ending(first=FLEET, last=running(Replicas(4), Replicas(6)), set_by_others=frozenset({("web", "b", 5)})), DIFFERS),
+        (BeforeAndAfter(first=FLEET, last=FLEET), []),
+        (BeforeAndAfter(first=FLEET, last=running(WorkloadCounts(4), WorkloadCounts(5))), DIFFERS),
+        (BeforeAndAfter(first=FLEET, last=running(WorkloadCounts(4), WorkloadCounts(5)), set_by_others=frozenset({("web", "b", 5)})), []),
+        (BeforeAndAfter(first=FLEET, last=running(WorkloadCounts(4), WorkloadCounts(6)), set_by_others=frozenset({("web", "b", 5)})), DIFFERS),
         (standby(web=2, cart=1), []),
         (replace(standby(web=2, cart=1), divided_anew=frozenset({"cart"})), []),
         (standby(web=2, cart=2), DIFFERS),
         (standby(web=0, cart=1), DIFFERS),
         (replace(standby(web=2, cart=1), together=frozenset()), DIFFERS),
-        (Ending(first=FLEET, last=UNEVEN), DIFFERS),
-        (Ending(first=FLEET, last=UNEVEN, divided_anew=frozenset({"web"})), []),
-        (Ending(first=AUTOSCALED, last=running(Replicas(5, (2, 5)), Replicas(3, (2, 5)))), []),
-        (Ending(first=AUTOSCALED, last=running(Replicas(4, (4, 5)), Replicas(4, (2, 5)))), DIFFERS),
-        (Ending(first=FLEET, last=replace(FLEET, published={"shop": frozenset("a")})), DIFFERS),
-        (Ending(first=FLEET, last=replace(FLEET, published={"shop": frozenset("a")}), unlisted=frozenset({("shop", "b")})), []),
-        (Ending(first=FLEET, last=FLEET, lost_writes=1), [("lost-write", Harm.DATA)]),
+        (BeforeAndAfter(first=FLEET, last=UNEVEN), DIFFERS),
+        (BeforeAndAfter(first=FLEET, last=UNEVEN, divided_anew=frozenset({"web"})), []),
+        (BeforeAndAfter(first=AUTOSCALED, last=running(WorkloadCounts(5, (2, 5)), WorkloadCounts(3, (2, 5)))), []),
+        (BeforeAndAfter(first=AUTOSCALED, last=running(WorkloadCounts(4, (4, 5)), WorkloadCounts(4, (2, 5)))), DIFFERS),
+        (BeforeAndAfter(first=FLEET, last=replace(FLEET, published={"shop": frozenset("a")})), DIFFERS),
+        (BeforeAndAfter(first=FLEET, last=replace(FLEET, published={"shop": frozenset("a")}), unlisted=frozenset({("shop", "b")})), []),
+        (BeforeAndAfter(first=FLEET, last=FLEET, lost_writes=1), [("lost-write", Harm.DATA)]),
     ],
 )  # fmt: skip
-def test_the_fleet_ends_as_it_began(ending: Ending, expected: list[tuple[str, Harm]]) -> None:
+def test_the_fleet_ends_as_it_began(ending: BeforeAndAfter, expected: list[tuple[str, Harm]]) -> None:
     assert found(replace(notes(), ending=ending)) == expected
 
 
 def test_no_page_stays_open_and_no_client_fails_in_the_end() -> None:
     record = notes(range(290, 300), failures=FAILING, received=PAGE)
     assert found(record) == []
-    record.ending = Ending(first=FLEET, last=FLEET)
+    record.ending = BeforeAndAfter(first=FLEET, last=FLEET)
     assert found(record) == [("endless-page", Harm.CLIENTS), ("failing-in-the-end", Harm.CLIENTS)]
 
 

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from failover.lab.simulation.controller_processes import ControllerProcess, ProcessClock
+from failover.lab.simulation.controller_processes import ProcessClock, SimProcess
 from failover.lab.simulation.simulated_ports import SimStorePort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.twins.store import StoreDisk, TwinStore
@@ -87,7 +87,7 @@ def simulated_place(_: Path) -> Place:
     world.clock = clock  # type: ignore[assignment]
 
     async def opened() -> Store:
-        process = ControllerProcess(holder="controller", clock=ProcessClock(clock), paths=world.paths)
+        process = SimProcess(holder="controller", clock=ProcessClock(clock), paths=world.paths)
         return SimStorePort(world, process)
 
     async def bury(store: Store, holder: str) -> None:

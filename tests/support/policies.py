@@ -28,7 +28,7 @@ from failover.model.policy import (
 )
 from failover.model.records import RecordType
 from failover.model.timing import Profile, Timing
-from failover.model.zones import DNSName, NameServer, Zone
+from failover.model.zones import DNSName, Zone, ZoneServer
 
 REGIONS = ("north", "south", "west")
 WEB = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")
@@ -85,8 +85,8 @@ def policy(
     zone = Zone(
         name=ZoneName("example-test"),
         apex="example.test.",
-        primary=NameServer(address="192.0.2.53"),
-        authoritative=(NameServer(address="192.0.2.53"), NameServer(address="192.0.2.54")),
+        primary=ZoneServer(address="192.0.2.53"),
+        authoritative=(ZoneServer(address="192.0.2.53"), ZoneServer(address="192.0.2.54")),
     )
     made = Policy(
         generation="0123456789abcdef",

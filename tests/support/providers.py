@@ -7,7 +7,7 @@ from typing import Any
 from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.route53 import Route53Fake
 from failover.lab.providers.route53_checks import HealthCheck
-from failover.lab.providers.route53_records import Batch, RRSet
+from failover.lab.providers.route53_records import ChangeBatch, RRSet
 
 
 class Route53Console(Route53Fake):
@@ -15,7 +15,7 @@ class Route53Console(Route53Fake):
 
     def remove(self, *rows: Mapping[str, Any]) -> None:
         """Delete record sets in boto3's shape, as their owner would. Raises Invalid."""
-        self.rrsets = self._after(Batch(changes=tuple(("DELETE", RRSet.of(row)) for row in rows)))
+        self.rrsets = self._after(ChangeBatch(changes=tuple(("DELETE", RRSet.of(row)) for row in rows)))
         self.publish()
 
     def put_check(self, row: Mapping[str, Any]) -> str:

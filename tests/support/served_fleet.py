@@ -18,14 +18,14 @@ from yarl import URL
 from failover.kube import scaled_objects as keda
 from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.config import ClusterConfig
-from failover.kube.connection.transport import Answer, BeforeSend
-from failover.lab.kubeapi.access import EVERYTHING, Access
+from failover.kube.connection.transport import ApiResponse, BeforeSend
+from failover.lab.kubeapi.access import EVERYTHING, TokenTable
 from failover.lab.kubeapi.kinds import CUSTOM, Kind
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ApiError, ObjectStore
-from failover.lab.kubeapi.rest import Rest
+from failover.lab.kubeapi.rest import RestRoutes
 from failover.lab.kubeapi.server import ApiServer
-from failover.lab.kubeapi.writes import Write, after_write
+from failover.lab.kubeapi.writes import WriteRequest, after_write
 from failover.lab.region import create_objects
 from failover.lab.twins.cluster import ClusterWorld
 from failover.lab.virtual import VirtualClock
@@ -124,11 +124,11 @@ class ServedCluster:
         }
         self.store.define_kinds()
         self._app = web.Application()
-        kubelets, access = Kubelets(store=self.store), Access({"all": ("admin", EVERYTHING)})
+        kubelets, access = Kubelets(store=self.store), TokenTable({"all": ("admin", EVERYTHING)})
         unstarted = ApiServer(
             self.store, access, kubelets, host="", port=0, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         )
-        Rest(self.store, access, unstarted.admit).routes(self._app)
+        RestRoutes(self.store, access, unstarted.admit).routes(self._app)
         kubelets.start()
         self.tasks = [asyncio.ensure_future(one) for one in (kubelets.run(), self._run_keda())]
         self.config = ClusterConfig(name=world.name, server="https://lab.invalid")
@@ -145,7 +145,7 @@ class ServedCluster:
         content_type: str,
         before_send: BeforeSend,
         **_: Any,
-    ) -> Answer:
+    ) -> ApiResponse:
         await self._world.clock.sleep(0.005)
         if self._world.faults.down:
             raise ConnectionRefusedError
@@ -156,8 +156,8 @@ class ServedCluster:
         try:
             answer = await request.match_info.handler(request)
         except ApiError as error:
-            return Answer(error.code, {}, json.dumps(error.status()).encode())
-        return Answer(answer.status, {}, answer.body)
+            return ApiResponse(error.code, {}, json.dumps(error.status()).encode())
+        return ApiResponse(answer.status, {}, answer.body)
 
     async def lines(self, path: str, within_s: float) -> AsyncGenerator[bytes]:
         """Every watch ends at once, so the adapter polls."""
@@ -175,7 +175,7 @@ class ServedCluster:
         self, plural: str, name: str, body: Any, manager: str = "kubectl", subresource: str = ""
     ) -> None:
         kind = self._kind(plural)
-        change = Write(
+        change = WriteRequest(
             kind=kind,
             method="PATCH",
             content=MERGE,

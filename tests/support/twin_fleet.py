@@ -10,7 +10,7 @@ from failover.controller.app import Controller
 from failover.controller.assembly import Host, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
-from failover.controller.ports import ApiServer, Identity, Ports
+from failover.controller.ports import ApiAddress, Identity, Ports
 from failover.lab.twins.cluster import ClusterWorld, TwinCluster
 from failover.lab.twins.database import DatabaseWorld, TwinDriver
 from failover.lab.twins.receivers import Receivers
@@ -214,7 +214,7 @@ class TwinFleet:
                 for name, world in self.databases.items()
             },
             api_servers={
-                name: ApiServer(address="192.0.2.1", port=6443, server_name=str(name), ca_pem="")
+                name: ApiAddress(address="192.0.2.1", port=6443, server_name=str(name), ca_pem="")
                 for name in self.clusters
             },
             identity=Identity(holder=holder, boot_id=holder, process=self._lives),

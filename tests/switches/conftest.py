@@ -11,7 +11,7 @@ import yaml
 from failover.dnszones import open_zones
 from failover.dnszones.switches.zone import SwitchZone
 from failover.lab.providers.switch_fakes import SWITCH_FAKES
-from failover.lab.providers.switches import Place
+from failover.lab.providers.switches import MemberSetup
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.model.ids import ApplicationName, Epoch, IntentId
 from failover.model.permit import Permit
@@ -26,7 +26,7 @@ from tests.support.zone_folder import ADDRESSES, SHOP, STEERED, ZoneFolder, fold
 __all__ = ["folder_of"]
 
 APPLICATION = ApplicationName("shop")
-PLACES = [Place(f"{region}-1", address, region != "west") for region, address in ADDRESSES.items()]
+PLACES = [MemberSetup(f"{region}-1", address, region != "west") for region, address in ADDRESSES.items()]
 
 
 class Rig:
@@ -40,7 +40,7 @@ class Rig:
 
     async def start(self) -> None:
         await self.fake.start()
-        self.fake.put(self.fake.written(SHOP, [*PLACES, Place("page", "192.0.2.99", on=False)]))
+        self.fake.put(self.fake.written(SHOP, [*PLACES, MemberSetup("page", "192.0.2.99", on=False)]))
         self.write_zone(fence="best-effort")
         self.folder.publish(STEERED)
         await self.lead()

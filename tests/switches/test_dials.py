@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.dnszones.switches import global_accelerator
-from failover.lab.providers.switches import Place
+from failover.lab.providers.switches import MemberSetup
 from failover.model.errors import OutcomeUnknown
 from failover.model.ids import ZoneName
 from failover.model.members import Resting
@@ -48,7 +48,9 @@ async def test_a_failback_returns_to_the_owners_dials_in_stages(
 ) -> None:
     monkeypatch.setattr(global_accelerator, "SETTLING_S", 1)
     rig.fake.held.clear()
-    rig.fake.put(rig.fake.written(NAME, [Place(f"{one}-1", ADDRESSES[one]) for one in ("north", "south")]))
+    rig.fake.put(
+        rig.fake.written(NAME, [MemberSetup(f"{one}-1", ADDRESSES[one]) for one in ("north", "south")])
+    )
     groups, seen = rig.fake.held[NAME]["groups"], list[list[float]]()
     for group, dial in zip(groups, owners, strict=True):
         group["TrafficDialPercentage"] = float(dial)

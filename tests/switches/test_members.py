@@ -11,7 +11,7 @@ import pytest
 from failover.controller.live_check import check_zone
 from failover.dnszones.switches import arc
 from failover.lab.providers.cloudflare_lb import id_of
-from failover.lab.providers.switches import Place
+from failover.lab.providers.switches import MemberSetup
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected
 from failover.model.ids import ZoneName
 from failover.model.policy import Policy
@@ -154,7 +154,9 @@ async def test_a_byte_order_mark_in_the_credentials_is_named(rig: Rig) -> None:
 def put_fleet(rig: Rig, *on: str, order: tuple[str, ...] = tuple(ADDRESSES)) -> Policy:
     rig.fake.held.clear()
     rig.fake.put(
-        rig.fake.written(NAME, [Place(f"{one}-1", address, one in on) for one, address in ADDRESSES.items()])
+        rig.fake.written(
+            NAME, [MemberSetup(f"{one}-1", address, one in on) for one, address in ADDRESSES.items()]
+        )
     )
     return steering(replace(rig.policy.zones[0], name=ZoneName("example-test")), *order)
 

@@ -6,7 +6,7 @@ import pytest
 
 from failover.dnszones.switches import arc, global_accelerator
 from failover.dnszones.switches.cloudflare_lb import LoadBalancers
-from failover.lab.providers.switches import Place
+from failover.lab.providers.switches import MemberSetup
 from failover.model.drills import Drill, DrillOutcome, How
 from failover.model.ids import ZoneName
 from tests.steering.owners import ADDRESSES, steering
@@ -21,7 +21,7 @@ async def test_a_standby_goes_on_and_off_although_the_first_answer_is_an_error(r
     rig.fake.held.clear()
     rig.fake.put(
         rig.fake.written(
-            NAME, [Place(f"{one}-1", address, one == "north") for one, address in ADDRESSES.items()]
+            NAME, [MemberSetup(f"{one}-1", address, one == "north") for one, address in ADDRESSES.items()]
         )
     )
     written, rig.fake.fail_after = rig.fake.rows(), 1
@@ -41,7 +41,7 @@ async def test_one_run_moves_a_name_at_a_switch_and_one_at_the_zones_name_server
     rig.fake.held.clear()
     steered = f"www.{NAME}"
     rig.fake.put(
-        rig.fake.written(steered, [Place(f"{one}-1", address) for one, address in ADDRESSES.items()])
+        rig.fake.written(steered, [MemberSetup(f"{one}-1", address) for one, address in ADDRESSES.items()])
     )
     written, plain, made = rig.fake.rows(), policy(), steering(rig.policy.zones[0], *ADDRESSES, name=steered)
     shop = replace(made.applications[0], dns=(*made.applications[0].dns, *plain.applications[0].dns))
@@ -58,7 +58,9 @@ async def test_one_run_moves_a_name_at_a_switch_and_one_at_the_zones_name_server
 
 async def test_a_drill_switches_a_member_off_and_on(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
     rig.fake.held.clear()
-    rig.fake.put(rig.fake.written(NAME, [Place(f"{one}-1", address) for one, address in ADDRESSES.items()]))
+    rig.fake.put(
+        rig.fake.written(NAME, [MemberSetup(f"{one}-1", address) for one, address in ADDRESSES.items()])
+    )
     monkeypatch.setattr(arc, "ALIAS_TTL_S", 1)
     monkeypatch.setattr(global_accelerator, "SETTLING_S", 1)
     written, zone = rig.fake.rows(), replace(rig.policy.zones[0], name=ZoneName("example-test"))
@@ -89,7 +91,7 @@ async def test_many_balancers_move_although_their_requests_outlast_a_permit(
     names = [NAME, *(f"a{number}.example.test." for number in range(20))]
     for name in names:
         rig.fake.put(
-            rig.fake.written(name, [Place(f"{one}-1", address) for one, address in ADDRESSES.items()])
+            rig.fake.written(name, [MemberSetup(f"{one}-1", address) for one, address in ADDRESSES.items()])
         )
     zone = replace(rig.policy.zones[0], name=ZoneName("example-test"), requests_per_s=4.0)
     async with story(with_others(steering(zone, *ADDRESSES), names[1:]), north=2, south=2, west=2) as told:

@@ -8,7 +8,7 @@ import yaml
 
 from failover.lab.providers.arc import KEY, REGIONS
 from failover.lab.providers.cloudflare_lb import MAPS, id_of
-from failover.lab.providers.switches import Place
+from failover.lab.providers.switches import MemberSetup
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Throttled, Unavailable
 from tests.dnszones.test_token_services import TokenService, refusal, role_profile, service
 from tests.support.zone_folder import SHOP, STEERED
@@ -176,7 +176,7 @@ def many_controls(rig: Rig) -> tuple[list[str], list[str]]:
     files = {one: rig.folder.policies / f"{one}.yaml" for one in ("fleet", "shop")}
     fleet, shop = (yaml.safe_load(one.read_text()) for one in files.values())
     clusters = fleet["spec"]["providers"][0]["regions"][0]["datacenters"][0]["clusters"]
-    places = [Place(f"{one}-1", f"192.0.2.{100 + at}", at < 7) for at, one in enumerate(names)]
+    places = [MemberSetup(f"{one}-1", f"192.0.2.{100 + at}", at < 7) for at, one in enumerate(names)]
     clusters += [
         {
             "name": one.name,

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 
 from failover.controller.clock import SystemClock
-from failover.web.credentials import Credentials
+from failover.web.credentials import VantageCredentials
 from failover.web.heartbeat import HeartbeatSender
 from tests.probes.servers import closed_port
 from tests.web.controllers import SmallController, served
@@ -22,7 +22,7 @@ async def test_a_cluster_beats_at_every_controller_and_tells_which_it_cannot_rea
         heart = HeartbeatSender(
             cluster="north-1",
             controllers=[there.url, f"https://127.0.0.1:{closed_port()}"],
-            credentials=Credentials("token-of-north-1", there.certificates.client()),
+            credentials=VantageCredentials("token-of-north-1", there.certificates.client()),
             clock=SystemClock(),
             every_s=0.02,
             on_event=said.append,
@@ -41,7 +41,7 @@ async def test_a_wrong_token_is_told() -> None:
         heart = HeartbeatSender(
             cluster="north-1",
             controllers=[there.url],
-            credentials=Credentials("wrong", there.certificates.client()),
+            credentials=VantageCredentials("wrong", there.certificates.client()),
             clock=SystemClock(),
             every_s=0.02,
             on_event=said.append,

@@ -22,7 +22,7 @@ from failover.model.ports import Clock
 from failover.model.time import Now
 from failover.web import vantage as module
 from failover.web.clocks import difference
-from failover.web.credentials import CredentialFiles, Credentials
+from failover.web.credentials import CredentialFiles, VantageCredentials
 from failover.web.server import CLOCKS
 from failover.web.vantage import BACKLOG_AGE_MAX_S, BACKLOG_MAX, Link, Vantage, aged
 from tests.probes.servers import HOST, closed_port, raw, site
@@ -47,7 +47,9 @@ async def looking(
     made = Vantage(
         name=name,
         controllers=[item.url for item in there],
-        credentials=Credentials(TOKENS[name] if token is None else token, there[0].certificates.client()),
+        credentials=VantageCredentials(
+            TOKENS[name] if token is None else token, there[0].certificates.client()
+        ),
         clock=clock or SystemClock(),
         on_event=said.append,
     )
@@ -240,7 +242,7 @@ def test_an_age_grows_by_the_time_since_the_probe_ended_and_never_below_zero() -
 
 async def test_what_is_too_old_to_be_of_use_is_dropped_and_a_batch_is_bounded() -> None:
     made = Vantage(
-        name="elsewhere", controllers=["https://x"], credentials=Credentials("t"), clock=SystemClock()
+        name="elsewhere", controllers=["https://x"], credentials=VantageCredentials("t"), clock=SystemClock()
     )
     link, now = made._links[0], SystemClock().now().mono
     link.backlog.extend((now - BACKLOG_AGE_MAX_S - 1, observation(number)) for number in range(10))
@@ -270,7 +272,7 @@ async def test_it_keeps_a_drill_s_connection_until_the_leader_ends_the_order(
     await names.start()
     names.set_records("example.test", TARGET.name, "A", 0, HOST)
     asked = ByName(
-        name=TARGET.name, resolvers=(zones.NameServer(address=HOST, port=names.port),), places=PLACES
+        name=TARGET.name, resolvers=(zones.ZoneServer(address=HOST, port=names.port),), places=PLACES
     )
 
     def kept() -> list[Observation]:

@@ -34,7 +34,7 @@ REMOTE_DEAD_S, REMOTE_EVERY_S = 40.0, 0.3
 UNCHANGED = "refused, nothing was changed: "
 
 
-class Follower:
+class RunFollower:
     """Prints the new journal entries of one run. `waits_for`: returns what the run waits for now."""
 
     def __init__(self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str]) -> None:
@@ -77,7 +77,7 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
     """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command."""
     dead_s, every_s = (DEAD_S, POLL_EVERY_S) if place.remote is None else (REMOTE_DEAD_S, REMOTE_EVERY_S)
     with place.reader(patient=True) as reader:
-        follower = Follower(reader, run, after=after, waits_for=lambda: _waits_for(reader, run))
+        follower = RunFollower(reader, run, after=after, waits_for=lambda: _waits_for(reader, run))
         alive_at = time.monotonic()
         try:
             while True:

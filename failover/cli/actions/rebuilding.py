@@ -7,7 +7,7 @@ from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.views.databases import database_named
-from failover.status.database_rows import Database, Member
+from failover.status.database_rows import DatabaseRow, MemberRow
 from failover.status.database_texts import role_text
 from failover.status.times import is_current
 
@@ -47,7 +47,7 @@ def watch_member(place: Place, name: str, cluster: str) -> int:
         return exit_codes.INTERRUPTED
 
 
-def _old_writer(database: Database, cluster: str) -> str:
+def _old_writer(database: DatabaseRow, cluster: str) -> str:
     deposed = [one["cluster"] for one in database["members"] if one["deposed"]]
     if not cluster and len(deposed) != 1:
         raise Stop(
@@ -59,7 +59,7 @@ def _old_writer(database: Database, cluster: str) -> str:
     return cluster or deposed[0]
 
 
-def _member(database: Database, cluster: str) -> Member:
+def _member(database: DatabaseRow, cluster: str) -> MemberRow:
     members = {one["cluster"]: one for one in database["members"]}
     if cluster not in members:
         raise Stop(

@@ -79,7 +79,7 @@ def _text(place: Place, found: Status, output: render.Format) -> str:
     """What is shown of a status on the present screen."""
     from failover.cli.views.status_tables import show
 
-    with of_this_version(), redirect_stdout(render.Page(render.screen())) as page:
+    with of_this_version(), redirect_stdout(render.TextPage(render.screen())) as page:
         show(found, output, _user_at(place))
     return page.collected()
 

@@ -55,7 +55,7 @@ class NoController(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class ControllerLink:
     """A connection to a controller that has said hello."""
 
     url: str
@@ -77,7 +77,7 @@ class Remote:
                 exit_codes.ERROR, f"context {context.name}: {context.ca_source} is no PEM certificate"
             ) from None
         self._routes = {url: route_to(url) for url in context.controllers}
-        self._line: Line | None = None
+        self._line: ControllerLink | None = None
         self._hello: api_answers.Hello | None = None
         self._has_seen_leader = False
 
@@ -90,7 +90,11 @@ class Remote:
     def answering(self) -> dict[str, api_answers.Hello]:
         """By address, every controller that says hello."""
         with ThreadPoolExecutor(len(self.context.controllers)) as pool:
-            lines = [one for one in pool.map(self._greet, self.context.controllers) if isinstance(one, Line)]
+            lines = [
+                one
+                for one in pool.map(self._greet, self.context.controllers)
+                if isinstance(one, ControllerLink)
+            ]
         for one in lines:
             one.connection.close()
         return {one.url: one.hello for one in lines}
@@ -165,7 +169,7 @@ class Remote:
             self._line.connection.close()
         self._line = None
 
-    def _connected(self, *, acting: bool) -> Line:
+    def _connected(self, *, acting: bool) -> ControllerLink:
         """Raises NoController."""
         if self._line is not None and (
             (acting and not self._line.hello["acting"]) or _is_closed(self._line.connection)
@@ -184,9 +188,9 @@ class Remote:
             self._has_seen_leader |= line.hello["acting"]
         return self._line
 
-    def _race(self, *, acting: bool) -> Line:
+    def _race(self, *, acting: bool) -> ControllerLink:
         """The acting controller, or for a read a standby. Raises NoController."""
-        arrived: queue.Queue[Line | NoController] = queue.Queue()
+        arrived: queue.Queue[ControllerLink | NoController] = queue.Queue()
         for url in self.context.controllers:
             threading.Thread(
                 target=lambda url=url: arrived.put(self._greet(url)), name=GREETING, daemon=True
@@ -225,7 +229,7 @@ class Remote:
             said, final=refused or (finals[0] if len(finals) == len(self.context.controllers) else None)
         )
 
-    def _greet(self, url: str) -> Line | NoController:
+    def _greet(self, url: str) -> ControllerLink | NoController:
         connection, route = connection_to(url, self._tls, HELLO_S), self._routes[url]
         try:
             status, answer = self._exchange(connection, url, "GET", api.HELLO.path, None, None)
@@ -253,7 +257,7 @@ class Remote:
             return NoController(sentence, final=Stop(exit_codes.ERROR, sentence))
         clock.follow(hello["now"])
         connection.sock.settimeout(ANSWER_S)
-        return Line(url, connection, hello)
+        return ControllerLink(url, connection, hello)
 
     def _exchange(
         self,

@@ -7,12 +7,12 @@ import typer
 
 from failover.cli import exit_codes, render
 from failover.cli.app import Output, Overrides, Reason, State, database_app
-from failover.cli.commands.move_factory import Move, run_command
+from failover.cli.commands.move_factory import MoveCommand, run_command
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
 
-Name = Annotated[str, typer.Argument(metavar="DATABASE")]
+DatabaseArgument = Annotated[str, typer.Argument(metavar="DATABASE")]
 To = Annotated[str, typer.Option("--to", metavar="CLUSTER", help="The member that shall write.")]
 
 
@@ -31,7 +31,9 @@ def database_status(
 
 @database_app.command("switch")
 @run_command
-def database_switch(move: Move, name: Name, to: To, reason: Reason = "", override: Overrides = None) -> int:
+def database_switch(
+    move: MoveCommand, name: DatabaseArgument, to: To, reason: Reason = "", override: Overrides = None
+) -> int:
     """Move the writer without loss, with the applications beside it. It stays there until the next switch."""
     return move(api.Planning(kind="switch", domain=name, cluster=to, reason=reason, overrides=override or ()))
 
@@ -39,8 +41,8 @@ def database_switch(move: Move, name: Name, to: To, reason: Reason = "", overrid
 @database_app.command("promote")
 @run_command
 def database_promote(
-    move: Move,
-    name: Name,
+    move: MoveCommand,
+    name: DatabaseArgument,
     to: To,
     accept_loss: Annotated[
         bool, typer.Option("--accept-loss", help="Accept that the writes after the plan's time may be lost.")
@@ -62,8 +64,8 @@ def database_promote(
 @database_app.command("rejoin")
 @run_command
 def database_rejoin(
-    move: Move,
-    name: Name,
+    move: MoveCommand,
+    name: DatabaseArgument,
     member: Annotated[
         str, typer.Option("--member", metavar="CLUSTER", help="The old writer, if there are several.")
     ] = "",
@@ -115,7 +117,7 @@ def database_rejoin(
     return code
 
 
-def _watch_the_commands(move: Move, name: str, member: str) -> int:
+def _watch_the_commands(move: MoveCommand, name: str, member: str) -> int:
     from failover.cli.actions.rebuilding import watch_member
 
     render.print_message(

@@ -9,7 +9,7 @@ from failover.cli.app import (
     LOOK,
     MOVE,
     ConnectionDrain,
-    Kubeconfig,
+    KubeconfigOption,
     Output,
     Overrides,
     Policies,
@@ -18,16 +18,16 @@ from failover.cli.app import (
     WithData,
     app,
 )
-from failover.cli.commands.move_factory import Move, connection_fields, run_command
+from failover.cli.commands.move_factory import MoveCommand, connection_fields, run_command
 from failover.cli.directories import Place, own_kubeconfig, place_of
 from failover.cli.exit_codes import CHANGES_PENDING, REFUSED, USAGE, Stop
 from failover.model import api
 
-Names = Annotated[
+ApplicationNames = Annotated[
     list[str] | None,
     typer.Argument(metavar="APPLICATION", help="All that have manifests by default."),
 ]
-Adopt = Annotated[
+AdoptObjects = Annotated[
     bool,
     typer.Option("--adopt", help="Adopt objects of the same name that failover did not create."),
 ]
@@ -53,10 +53,10 @@ Strict = Annotated[
 @app.command(rich_help_panel=MOVE)
 @run_command
 def deploy(
-    move: Move,
-    application: Names = None,
+    move: MoveCommand,
+    application: ApplicationNames = None,
     reason: Reason = "",
-    adopt: Adopt = False,
+    adopt: AdoptObjects = False,
     replace: Replace = None,
     all_at_once: AllAtOnce = False,
     previous: Annotated[
@@ -68,7 +68,7 @@ def deploy(
             "--grant", help="First grant failover the rights that it lacks, with your own kubeconfig."
         ),
     ] = False,
-    kubeconfig: Kubeconfig = "",
+    kubeconfig: KubeconfigOption = "",
     override: Overrides = None,
     strict: Strict = False,
 ) -> int:
@@ -90,7 +90,7 @@ def deploy(
 @app.command(rich_help_panel=MOVE)
 @run_command
 def sync(
-    move: Move,
+    move: MoveCommand,
     application: Annotated[
         list[str] | None, typer.Argument(metavar="APPLICATION", help="All by default.")
     ] = None,
@@ -113,7 +113,7 @@ def sync(
 @app.command(rich_help_panel=MOVE)
 @run_command
 def delete(
-    move: Move,
+    move: MoveCommand,
     application: Annotated[list[str], typer.Argument(metavar="APPLICATION")],
     reason: Reason = "",
     orphan: Annotated[
@@ -138,8 +138,8 @@ def delete(
 @app.command(rich_help_panel=MOVE)
 @run_command
 def prune(
-    move: Move,
-    application: Names = None,
+    move: MoveCommand,
+    application: ApplicationNames = None,
     cluster: Annotated[
         str,
         typer.Option(
@@ -168,8 +168,8 @@ def prune(
 
 @app.command(rich_help_panel=LOOK)
 def diff(
-    application: Names = None,
-    adopt: Adopt = False,
+    application: ApplicationNames = None,
+    adopt: AdoptObjects = False,
     replace: Replace = None,
     override: Overrides = None,
     state: State = None,
@@ -191,7 +191,7 @@ def diff(
 
 @app.command(rich_help_panel=LOOK)
 def get(
-    application: Names = None,
+    application: ApplicationNames = None,
     owed: Annotated[
         bool,
         typer.Option(

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from failover.cli import exit_codes, render
-from failover.cli.app import LOOK, SETUP, Kubeconfig, Policies, State, Yes, app
+from failover.cli.app import LOOK, SETUP, KubeconfigOption, Policies, State, Yes, app
 from failover.cli.directories import local_place, own_kubeconfig
 from failover.cli.exit_codes import Stop
 
@@ -16,7 +16,7 @@ def _option(name: str, metavar: str, about: str) -> Any:
     return typer.Option(name, metavar=metavar, help=about, show_default=False)
 
 
-Contexts = Annotated[
+ControllerContexts = Annotated[
     list[str] | None,
     typer.Argument(
         metavar="CONTEXT",
@@ -28,7 +28,7 @@ Restore = Annotated[
     str, _option("--restore", "BACKUP", "Replace the store by a backup: a directory, or CLUSTER:latest.")
 ]
 NoBackup = Annotated[bool, typer.Option("--no-backup", help="Upgrade or restore without a backup.")]
-Adopt = Annotated[
+AdoptInstallation = Annotated[
     bool,
     typer.Option(
         "--adopt",
@@ -39,7 +39,7 @@ OlderFiles = Annotated[
     list[str] | None,
     _option("--older-file", "NAME", "Deliver this key or kubeconfig, although it was replaced before."),
 ]
-Overrides = Annotated[
+RestoreOverrides = Annotated[
     list[str] | None,
     _option(
         "--override",
@@ -51,7 +51,7 @@ Overrides = Annotated[
 
 @app.command(rich_help_panel=SETUP)
 def install(
-    context: Contexts = None,
+    context: ControllerContexts = None,
     image: Annotated[
         list[str] | None,
         _option("--image", "[CLUSTER=]IMAGE", "By default the one that runs. Another one upgrades."),
@@ -83,10 +83,10 @@ def install(
         str, _option("--replace", "CLUSTER", "Its controller and member of etcd are lost for good.")
     ] = "",
     restore: Restore = "",
-    adopt: Adopt = False,
+    adopt: AdoptInstallation = False,
     no_backup: NoBackup = False,
     older_file: OlderFiles = None,
-    override: Overrides = None,
+    override: RestoreOverrides = None,
     print_to: Annotated[
         Path | None, _option("--print", "DIR", "Write values and manifests there, and change nothing.")
     ] = None,
@@ -95,7 +95,7 @@ def install(
     ] = False,
     timeout: Annotated[int, typer.Option("--timeout", metavar="SECONDS", min=1, help="For each wait.")] = 300,
     yes: Yes = False,
-    kubeconfig: Kubeconfig = "",
+    kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
@@ -130,12 +130,12 @@ def install(
 
 @app.command(rich_help_panel=SETUP)
 def uninstall(
-    context: Contexts = None,
+    context: ControllerContexts = None,
     with_data: Annotated[
         bool, typer.Option("--with-data", help="Also delete the store's volumes, and the Secrets.")
     ] = False,
     yes: Yes = False,
-    kubeconfig: Kubeconfig = "",
+    kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:

@@ -191,17 +191,17 @@ def lab_list() -> None:
 Kinds = Annotated[
     list[str] | None, typer.Option("--faults", help="Only this kind of fault; may be given again.")
 ]
-Played = Annotated[
+ScenarioOption = Annotated[
     str | None,
     typer.Option(
         "--scenario", metavar="NAME", help="Play a scripted scenario: a name (see --list), or a YAML file."
     ),
 ]
-Kept = Annotated[
+SaveOption = Annotated[
     Path | None,
     typer.Option("--save", metavar="FILE", help="With --seed: keep fleet and faults in a file."),
 ]
-Unfixed = Annotated[
+UnfixedOption = Annotated[
     Path | None,
     typer.Option(
         "--unfixed",
@@ -238,12 +238,12 @@ def simulate(
     ] = None,
     seed: Annotated[int | None, typer.Option("--seed", help="Play one seed and say what it did.")] = None,
     faults: Kinds = None,
-    scenario: Played = None,
+    scenario: ScenarioOption = None,
     log: Annotated[bool, typer.Option("--log", help="With --seed or --scenario: the whole log.")] = False,
     shrink: Annotated[
         bool, typer.Option("--shrink", help="With --seed or --story: the fewest faults that still fail.")
     ] = False,
-    save: Kept = None,
+    save: SaveOption = None,
     story: Annotated[
         Path | None, typer.Option("--story", metavar="FILE", help="Replay a file that --save wrote.")
     ] = None,
@@ -251,7 +251,7 @@ def simulate(
     marks: Marks = False,
     hours: Hours = 0.0,
     digests: Digests = None,
-    unfixed: Unfixed = None,
+    unfixed: UnfixedOption = None,
     list_scenarios: Annotated[bool, typer.Option("--list", help="Name the scripted scenarios.")] = False,
     list_faults: Annotated[bool, typer.Option("--list-faults", help="Name every kind of fault.")] = False,
     output: Output = render.Format.TABLE,

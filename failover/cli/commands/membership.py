@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from failover.cli.app import SETUP, Kubeconfig, Overrides, Policies, State, WithData, Yes, app
+from failover.cli.app import SETUP, KubeconfigOption, Overrides, Policies, State, WithData, Yes, app
 from failover.cli.directories import local_place, own_kubeconfig, place_of
 
 Contexts = Annotated[
@@ -29,7 +29,7 @@ def init(
     fleet: Annotated[str, typer.Option("--fleet", help="Name of the fleet; by default this machine's.")] = "",
     region: Annotated[str, typer.Option("--region", help="By default it is read from the nodes.")] = "",
     namespaces: Namespaces = False,
-    kubeconfig: Kubeconfig = "",
+    kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
@@ -81,7 +81,7 @@ def join(
         ),
     ] = "",
     namespaces: Namespaces = False,
-    kubeconfig: Kubeconfig = "",
+    kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
@@ -121,7 +121,7 @@ def rotate_tokens(
         ),
     ] = None,
     yes: Yes = False,
-    kubeconfig: Kubeconfig = "",
+    kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
@@ -156,10 +156,10 @@ def unjoin(
     policies: Policies = None,
 ) -> None:
     """Take a cluster out of the fleet. Its workloads keep running, unless you say `--cascade`. Exit with 4 while something still needs it."""
-    from failover.cli.membership.departure import Leaving
+    from failover.cli.membership.departure import UnjoinOptions
     from failover.cli.membership.departure import unjoin as let_go
 
-    wanted = Leaving(
+    wanted = UnjoinOptions(
         gone=gone,
         cascade=cascade,
         overrides=(*(override or ()), *(["data"] if with_data else [])),

@@ -19,11 +19,11 @@ from failover.cli.app import (
     Reason,
     State,
     TakeOver,
-    Wait,
+    WaitOption,
     Yes,
     app,
 )
-from failover.cli.commands.move_factory import Move, connection_fields, mover, run_command
+from failover.cli.commands.move_factory import MoveCommand, connection_fields, mover, run_command
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -31,7 +31,7 @@ from failover.model import api
 Q = TypeVar("Q", bound=api.OnRun)
 KINDS = ("evacuation", "drain", "failback", "steering")
 RunArgument = Annotated[str, typer.Argument(metavar="RUN")]
-Moves = Annotated[
+MovesOption = Annotated[
     int,
     typer.Option(
         "--moves",
@@ -63,7 +63,7 @@ def plan(
     rebalance: Annotated[
         bool, typer.Option("--rebalance", help="Show what `failover rebalance` would move.")
     ] = False,
-    moves: Moves = 0,
+    moves: MovesOption = 0,
     out: Annotated[Path | None, typer.Option("--out", help="Save the plan for `failover apply`.")] = None,
     detailed_exitcode: Annotated[
         bool, typer.Option("--detailed-exitcode", help="Exit with 2 if the plan has changes.")
@@ -114,7 +114,7 @@ def apply(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="A plan that `plan --out` saved.")],
     reason: Reason = "",
     yes: Yes = False,
-    wait: Wait = True,
+    wait: WaitOption = True,
     state: State = None,
     policies: Policies = None,
     take_over: TakeOver = False,
@@ -143,7 +143,7 @@ app.command(
 @app.command(rich_help_panel=MOVE)
 @run_command
 def drain(
-    move: Move,
+    move: MoveCommand,
     domain: DomainArgument,
     reason: Reason = "",
     override: Overrides = None,
@@ -167,7 +167,7 @@ def drain(
 @app.command(rich_help_panel=MOVE)
 @run_command
 def failback(
-    move: Move,
+    move: MoveCommand,
     domain: DomainArgument,
     reason: Reason = "",
     override: Overrides = None,
@@ -190,9 +190,9 @@ def failback(
 @app.command(rich_help_panel=MOVE)
 @run_command
 def rebalance(
-    move: Move,
+    move: MoveCommand,
     reason: Reason = "",
-    moves: Moves = 0,
+    moves: MovesOption = 0,
     override: Overrides = None,
     application: Applications = None,
     connection_drain: ConnectionDrain = None,
@@ -215,7 +215,7 @@ def approve(
     run: RunArgument,
     reason: Reason = "",
     yes: Yes = False,
-    wait: Wait = True,
+    wait: WaitOption = True,
     state: State = None,
     policies: Policies = None,
     take_over: TakeOver = False,
@@ -249,7 +249,7 @@ def _on_run(route: api.Route[api.OnRun]) -> Callable[..., None]:
     def act_on_run(
         run: RunArgument,
         reason: Reason = "",
-        wait: Wait = True,
+        wait: WaitOption = True,
         state: State = None,
         policies: Policies = None,
         take_over: TakeOver = False,

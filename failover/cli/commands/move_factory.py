@@ -17,7 +17,7 @@ from failover.cli.app import (
     Reason,
     State,
     TakeOver,
-    Wait,
+    WaitOption,
     Yes,
 )
 from failover.cli.directories import Place, place_of
@@ -26,7 +26,7 @@ from failover.model import api
 
 
 @dataclass(frozen=True, kw_only=True)
-class Move:
+class MoveCommand:
     """`run_plan.move` with the place and the shared options filled in."""
 
     place: Place
@@ -48,12 +48,12 @@ class Move:
 
 
 def run_command(command: Callable[..., int]) -> Callable[..., None]:
-    """Adds the shared options after the command's own. The command takes a `Move` first, and returns the exit code."""
+    """Adds the shared options after the command's own. The command takes a `MoveCommand` first, and returns the exit code."""
 
     def start(
         yes: Yes = False,
         dry_run: DryRun = False,
-        wait: Wait = True,
+        wait: WaitOption = True,
         state: State = None,
         policies: Policies = None,
         take_over: TakeOver = False,
@@ -61,7 +61,9 @@ def run_command(command: Callable[..., int]) -> Callable[..., None]:
         **own: Any,
     ) -> None:
         place = place_of(state, policies, take_over)
-        raise Stop(command(Move(place=place, yes=yes, dry_run=dry_run, wait=wait, output=output), **own))
+        raise Stop(
+            command(MoveCommand(place=place, yes=yes, dry_run=dry_run, wait=wait, output=output), **own)
+        )
 
     _, *options = signature(command).parameters.values()
     *shared, _ = signature(start).parameters.values()
@@ -79,7 +81,7 @@ def mover(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
     """The command for one kind of run. `target`: the typer argument that names the domain or zone."""
 
     def start(
-        move: Move,
+        move: MoveCommand,
         domain: str,
         reason: Reason = "",
         override: Overrides = None,

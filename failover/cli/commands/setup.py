@@ -46,7 +46,7 @@ StoreUrl = Annotated[
         help="Keep the store on etcd: etcd://HOST:PORT,HOST:PORT,HOST:PORT/PREFIX, the nearest first.",
     ),
 ]
-OwnVantage = Annotated[
+VantageOption = Annotated[
     str,
     typer.Option(
         "--vantage", metavar="NAME", help="Which of several vantages with `controller: true` this is."
@@ -118,7 +118,7 @@ def run(
     store_ca: StoreCa = None,
     store_cert: StoreCert = None,
     store_key: StoreKey = None,
-    vantage: OwnVantage = "",
+    vantage: VantageOption = "",
     secrets_by_name: SecretsByName = False,
     seed_token: SeedToken = None,
     dashboard_url: Annotated[

@@ -6,8 +6,8 @@ from typing import Annotated
 import typer
 
 from failover.cli import render
-from failover.cli.app import Output, Overrides, Reason, State, Wait, Yes, team_app
-from failover.cli.commands.deploy import Adopt, AllAtOnce, Replace, Strict, deploy_overrides
+from failover.cli.app import Output, Overrides, Reason, State, WaitOption, Yes, team_app
+from failover.cli.commands.deploy import AdoptObjects, AllAtOnce, Replace, Strict, deploy_overrides
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -15,8 +15,8 @@ from failover.model import api
 Repository = Annotated[
     Path, typer.Argument(metavar="PATH", help="The folder with the team's Application, or its file.")
 ]
-Application = Annotated[str, typer.Argument(metavar="APPLICATION")]
-OnlyCheck = Annotated[
+TeamApplication = Annotated[str, typer.Argument(metavar="APPLICATION")]
+TeamDryRun = Annotated[
     bool, typer.Option("--dry-run", help="Validate, show the difference, and change nothing.")
 ]
 
@@ -25,14 +25,14 @@ OnlyCheck = Annotated[
 def app_deploy(
     path: Repository = Path(),
     reason: Reason = "",
-    adopt: Adopt = False,
+    adopt: AdoptObjects = False,
     replace: Replace = None,
     all_at_once: AllAtOnce = False,
     override: Overrides = None,
     strict: Strict = False,
     yes: Yes = False,
-    dry_run: OnlyCheck = False,
-    wait: Wait = True,
+    dry_run: TeamDryRun = False,
+    wait: WaitOption = True,
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
@@ -61,7 +61,9 @@ def app_diff(path: Repository = Path(), state: State = None, output: Output = re
 
 
 @team_app.command("history")
-def app_history(application: Application, state: State = None, output: Output = render.Format.TABLE) -> None:
+def app_history(
+    application: TeamApplication, state: State = None, output: Output = render.Format.TABLE
+) -> None:
     """List the last 20 pushes of one application, the newest last."""
     from failover.cli.team_pushing import history
 
@@ -70,7 +72,7 @@ def app_history(application: Application, state: State = None, output: Output = 
 
 @team_app.command("rollback")
 def app_rollback(
-    application: Application,
+    application: TeamApplication,
     revision: Annotated[
         int,
         typer.Argument(
@@ -82,8 +84,8 @@ def app_rollback(
     all_at_once: AllAtOnce = False,
     override: Overrides = None,
     yes: Yes = False,
-    dry_run: OnlyCheck = False,
-    wait: Wait = True,
+    dry_run: TeamDryRun = False,
+    wait: WaitOption = True,
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:

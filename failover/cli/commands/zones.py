@@ -13,7 +13,7 @@ from failover.cli.app import (
     Reason,
     State,
     TakeOver,
-    Wait,
+    WaitOption,
     Yes,
     dns_app,
 )
@@ -23,12 +23,12 @@ from failover.cli.exit_codes import Stop
 from failover.model import api
 
 ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="As the policy names it.")]
-Zones = Annotated[list[str] | None, typer.Argument(metavar="ZONE", help="All where none is named.")]
+ZoneArguments = Annotated[list[str] | None, typer.Argument(metavar="ZONE", help="All where none is named.")]
 
 
 @dns_app.command("status")
 def dns_status(
-    zones: Zones = None,
+    zones: ZoneArguments = None,
     state: State = None,
     policies: Policies = None,
     output: Output = render.Format.TABLE,
@@ -41,7 +41,7 @@ def dns_status(
 
 @dns_app.command("verify")
 def dns_verify(
-    zones: Zones = None,
+    zones: ZoneArguments = None,
     state: State = None,
     policies: Policies = None,
     output: Output = render.Format.TABLE,
@@ -154,7 +154,7 @@ def dns_prepare(
     zone: ZoneArgument,
     reason: Reason = "",
     yes: Yes = False,
-    wait: Wait = True,
+    wait: WaitOption = True,
     take_over: TakeOver = False,
     state: State = None,
     policies: Policies = None,

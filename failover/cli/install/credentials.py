@@ -33,7 +33,7 @@ def peer_urls(address: Mapping[str, Any]) -> list[str]:
     ]
 
 
-class Credentials:
+class InstallKeys:
     """Raises Stop if a certificate is needed and the CA's key is not on this machine."""
 
     def __init__(self, layout: Layout, folder: Path, fleet: str, wanted: Installing) -> None:

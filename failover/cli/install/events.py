@@ -12,7 +12,7 @@ EVENTS_SHOWN, MESSAGE_MAX = 10, 400
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Event:
+class PodEvent:
     """Its texts are safe to print. `container`: the name of the container that it concerns, or ""."""
 
     type: str
@@ -21,7 +21,7 @@ class Event:
     container: str
 
 
-def read_events(site: Site, item: Data) -> list[Event] | str:
+def read_events(site: Site, item: Data) -> list[PodEvent] | str:
     """The object's events, oldest first, or the reason why they cannot be read.
 
     They are selected by uid, because a StatefulSet's earlier pods had the same name.
@@ -44,9 +44,9 @@ def _last_seen(event: Data) -> str:
     ]
 
 
-def _event(event: Data) -> Event:
+def _event(event: Data) -> PodEvent:
     path = event.get("involvedObject", {}).get("fieldPath", "")  # such as spec.containers{etcd}
-    return Event(
+    return PodEvent(
         type=one_line(event.get("type", ""), 20),
         reason=one_line(event.get("reason", ""), 60),
         message=one_line(event.get("message", ""), MESSAGE_MAX),

@@ -11,7 +11,7 @@ from pathlib import Path
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install.site import CORE, Site
-from failover.kube.connection.files import Entry, load
+from failover.kube.connection.files import ConfigEntry, load
 from failover.model.policy import Policy
 from failover.model.text import some
 from failover.policy.confinement import named_files
@@ -102,7 +102,7 @@ def _line(name: str, data: bytes) -> str:
 def _self_contained(path: Path) -> bytes:
     """A kubeconfig without references to other files, and without a person's OIDC tokens. Raises OSError."""
 
-    def inlined(entry: Entry) -> dict[str, object]:
+    def inlined(entry: ConfigEntry) -> dict[str, object]:
         fields = dict(entry.fields)
         for key in INLINED:
             if (file := entry.path(key)) is not None:

@@ -26,7 +26,7 @@ from failover.cli.install import (
 )
 from failover.cli.install.adoption import offer_adoption
 from failover.cli.install.backups import take_backup, with_a_store
-from failover.cli.install.credentials import Credentials
+from failover.cli.install.credentials import InstallKeys
 from failover.cli.install.images import check_image_names, choose_images, etcd_image_sentences
 from failover.cli.install.inside import how_to_open
 from failover.cli.install.lock import locked
@@ -129,7 +129,7 @@ class Installer:
         self._client_before = self._client.context
         self._new_admin = access.needs_admin(self._policy, self._client, wanted.admin, has_store=has_store)
         self._entries = None if has_store or self._restored else first_store.local_entries(place, self._fleet)
-        self._credentials = Credentials(layout, folder_of(place.state, self._fleet), self._fleet, wanted)
+        self._credentials = InstallKeys(layout, folder_of(place.state, self._fleet), self._fleet, wanted)
         self._files = files.gather(self._policy, layout.controllers)
         self._kept_files = files.keep_newer(self._files, layout.controllers, wanted.older_files)
         self._outside = access.outside_tokens(self._policy, wanted.outside)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
-from failover.cli.install.credentials import Credentials
+from failover.cli.install.credentials import InstallKeys
 from failover.cli.install.options import Installing
 from failover.cli.install.site import Data
 from failover.cli.install.survey import Layout
@@ -25,7 +25,7 @@ def edited_texts(
     result: LoadResult,
     root: Path,
     layout: Layout,
-    credentials: Credentials,
+    credentials: InstallKeys,
     wanted: Installing,
     outside: Mapping[str, str],
 ) -> dict[str, str]:
@@ -61,7 +61,7 @@ def edited_texts(
 def _vantages(
     before: Sequence[Data],
     layout: Layout,
-    credentials: Credentials,
+    credentials: InstallKeys,
     wanted: Installing,
     outside: Mapping[str, str],
     references: list[Data],

@@ -59,7 +59,7 @@ def wait(work: Coroutine[Any, Any, T]) -> T:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Release:
+class HelmRelease:
     """`secret`, `status`: of the latest revision of Helm's release. The rest is of the last one that was deployed."""
 
     secret: str
@@ -82,7 +82,7 @@ class Site:
     region: str = ""
     controller: bool = False
     vantage: bool = False
-    release: Release | None = None
+    release: HelmRelease | None = None
     printed: Data = field(default_factory=dict)
     address: Data | None = None
     values: Data = field(default_factory=dict)
@@ -149,7 +149,7 @@ class Site:
         if found:
             last, data = found[-1]["metadata"], (good or found)[-1]["data"]["release"]
             kept = json.loads(gzip.decompress(base64.b64decode(base64.b64decode(data))))
-            self.release = Release(
+            self.release = HelmRelease(
                 secret=last["name"],
                 status=last["labels"]["status"],
                 values=kept.get("config") or {},

@@ -17,7 +17,7 @@ from failover.cli.install.site import CORE, Data, Site, wait
 from failover.cli.install.storage import storage_obstacles
 from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.membership.joining import name_of
-from failover.kube.access import Access, in_words
+from failover.kube.access import GrantedPermissions, in_words
 from failover.model.errors import TargetError
 from failover.model.policy import Policy
 from failover.rendering.releases import NAMESPACE
@@ -267,7 +267,7 @@ def obstacles(sites: Sequence[Site], *, by_helm: bool, restores: bool) -> Iterat
             for group, kind, namespace in kinds
             for verb in ("get", "create", "patch", "delete")
         ]
-        if lacking := wait(Access(site.cluster.transport).lacking(rights)):
+        if lacking := wait(GrantedPermissions(site.cluster.transport).lacking(rights)):
             yield f"{site.name}: you may not {'; '.join(in_words(lacking))}. Let an administrator of the cluster type the same command."
         elif by_helm:
             yield from storage_obstacles(site, restores=restores)

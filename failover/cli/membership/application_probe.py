@@ -11,7 +11,7 @@ from typing import Any
 from failover.cli.membership.endpoint import private_ranges, with_resolved_name
 from failover.cli.membership.probe import TIMEOUT_S
 from failover.kube.owner import WayIn, sorted_addresses
-from failover.kube.routes import Request, Route
+from failover.kube.routes import IngressRoute, RouteRequest
 from failover.kube.survey import Running
 from failover.model.addresses import is_address
 from failover.model.ids import ClusterName, Subject
@@ -36,14 +36,14 @@ CERTIFICATE_FAILURES = {
 }
 """By the words in OpenSSL's error."""
 
-Workloads = Mapping[str, Collection[Running]]
+RunningByCluster = Mapping[str, Collection[Running]]
 """The workloads of one application, by cluster."""
-Routes = Mapping[str, Sequence[Route]]
+Routes = Mapping[str, Sequence[IngressRoute]]
 """By cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Proposal:
+class ProposedProbe:
     """`probe`: the fields for the policy, or None if none could be derived. `findings`: where it passed, or where and why it did not."""
 
     findings: tuple[str, ...]
@@ -52,28 +52,30 @@ class Proposal:
     passes: bool = False
 
 
-async def propose_probes(applications: Mapping[str, Workloads], routes: Routes) -> dict[str, Proposal]:
+async def propose_probes(
+    applications: Mapping[str, RunningByCluster], routes: Routes
+) -> dict[str, ProposedProbe]:
     turns = asyncio.Semaphore(APPLICATIONS_AT_ONCE)
 
-    async def propose(workloads: Workloads) -> Proposal:
+    async def propose(workloads: RunningByCluster) -> ProposedProbe:
         async with turns:
             return await propose_probe(workloads, routes)
 
     return dict(zip(applications, await asyncio.gather(*map(propose, applications.values())), strict=True))
 
 
-async def propose_probe(workloads: Workloads, routes: Routes) -> Proposal:
+async def propose_probe(workloads: RunningByCluster, routes: Routes) -> ProposedProbe:
     """The first probe that passes in every cluster with replicas. Otherwise the one that passes in most of them."""
     if idle := sorted({one.ref.name for found in workloads.values() for one in found if one.scales_to_zero}):
-        return Proposal(findings=(f"{some(idle)} can scale to zero, and probes would keep it running",))
+        return ProposedProbe(findings=(f"{some(idle)} can scale to zero, and probes would keep it running",))
     serving = {
         cluster: _routes_to(found, routes.get(cluster, ()))
         for cluster, found in sorted(workloads.items())
         if any(one.replicas for one in found)
     }
     if not serving:
-        return Proposal(findings=("no cluster runs a replica",))
-    failed: list[Proposal] = []
+        return ProposedProbe(findings=("no cluster runs a replica",))
+    failed: list[ProposedProbe] = []
     for route in _most_promising(serving):
         tried = await asyncio.gather(*(_try(route.request, found) for found in serving.values()))
         passes = all(passed for passed, _ in tried)
@@ -82,19 +84,21 @@ async def propose_probe(workloads: Workloads, routes: Routes) -> Proposal:
             for cluster, (passed, sentence) in zip(serving, tried, strict=True)
             if passed == passes
         )
-        proposal = Proposal(
+        proposal = ProposedProbe(
             findings=findings, probe=_fields(route.request), source=route.source, passes=passes
         )
         if passes:
             return proposal
         failed.append(proposal)
-    no_route = Proposal(
+    no_route = ProposedProbe(
         findings=("found no Ingress or HTTPRoute that leads a plain GET request to these workloads",)
     )
     return min(failed, key=lambda one: len(one.findings), default=no_route)
 
 
-def _routes_to(workloads: Collection[Running], routes: Sequence[Route]) -> dict[Request, Route]:
+def _routes_to(
+    workloads: Collection[Running], routes: Sequence[IngressRoute]
+) -> dict[RouteRequest, IngressRoute]:
     """The routes that end at pods of these workloads. Of two for the same request, one with an address wins."""
     return {
         route.request: route
@@ -106,7 +110,7 @@ def _routes_to(workloads: Collection[Running], routes: Sequence[Route]) -> dict[
     }
 
 
-def _most_promising(serving: Mapping[str, Mapping[Request, Route]]) -> list[Route]:
+def _most_promising(serving: Mapping[str, Mapping[RouteRequest, IngressRoute]]) -> list[IngressRoute]:
     """Prefers what most clusters route, then an exact host, then the shortest path, then HTTPS.
 
     Plain HTTP is left out where a route declares HTTPS for the same host: it would pass while clients fail on the certificate.
@@ -114,7 +118,7 @@ def _most_promising(serving: Mapping[str, Mapping[Request, Route]]) -> list[Rout
     routes = {request: route for found in serving.values() for request, route in found.items()}
     secure = {one.host for one, route in routes.items() if one.tls and route.declared}
 
-    def rank(one: Request) -> tuple[object, ...]:
+    def rank(one: RouteRequest) -> tuple[object, ...]:
         lacking = sum(one not in found for found in serving.values())
         vague = (not one.host, one.host.startswith("*"))
         return (
@@ -131,17 +135,17 @@ def _most_promising(serving: Mapping[str, Mapping[Request, Route]]) -> list[Rout
     return [routes[one] for one in sorted(wanted, key=rank)[:REQUESTS_MAX]]
 
 
-def _host(request: Request) -> str:
+def _host(request: RouteRequest) -> str:
     """A wildcard is requested as `probe.example.com`, as vantages do for a wildcard DNS name."""
     return request.host.replace("*", "probe")
 
 
-def _fields(request: Request) -> dict[str, Any]:
+def _fields(request: RouteRequest) -> dict[str, Any]:
     named = {"serverName" if request.tls else "host": _host(request)} if request.host else {}
     return {"kind": "https" if request.tls else "http", "port": request.port, **named, "path": request.path}
 
 
-async def _try(request: Request, routes: Mapping[Request, Route]) -> tuple[bool, str]:
+async def _try(request: RouteRequest, routes: Mapping[RouteRequest, IngressRoute]) -> tuple[bool, str]:
     """Whether the request passes in one cluster, and a sentence that says where it went and what came back."""
     if (route := routes.get(request)) is None:
         return False, "no Ingress or HTTPRoute leads this request to the application"
@@ -160,7 +164,7 @@ async def _try(request: Request, routes: Mapping[Request, Route]) -> tuple[bool,
     return False, f"at {some(addresses)}, {_failure(result)}"
 
 
-async def _send(request: Request, way_in: WayIn) -> ProbeResult:
+async def _send(request: RouteRequest, way_in: WayIn) -> ProbeResult:
     first, *others = (*way_in.ipv4, *way_in.ipv6, *way_in.resolved)
     host = _host(request) or way_in.hostname
     prober = ProberSet(allow_cidrs=tuple(private_ranges(way_in)))

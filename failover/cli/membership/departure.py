@@ -18,7 +18,7 @@ from failover.policy import load
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Leaving:
+class UnjoinOptions:
     """The options of `unjoin`. `gone`: it never comes back. `cascade`: first delete the objects that failover created there."""
 
     gone: bool = False
@@ -27,7 +27,7 @@ class Leaving:
     yes: bool = False
 
 
-def unjoin(place: Place, name: str, wanted: Leaving) -> None:
+def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
     """Take a cluster out of the fleet. Raises Stop while something needs the cluster."""
     if wanted.gone and wanted.cascade:
         raise Stop(
@@ -87,7 +87,7 @@ def unjoin(place: Place, name: str, wanted: Leaving) -> None:
         render.paragraph(sentence, indent="  ")
 
 
-def _delete_all(place: Place, name: str, wanted: Leaving) -> None:
+def _delete_all(place: Place, name: str, wanted: UnjoinOptions) -> None:
     """Delete what failover created there. Raises Stop unless that was done: the cluster stays a member then."""
     request = api.Planning(
         kind="prune", domain=f"cluster/{name}", reason=f"{name} leaves the fleet", overrides=wanted.overrides

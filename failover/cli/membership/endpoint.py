@@ -10,7 +10,7 @@ from failover.kube.owner import OwnedCluster, WayIn, sorted_addresses
 from failover.kube.responder import RESPONDER, wait_until_ready
 from failover.model.addresses import is_address
 from failover.model.errors import LocalFault, NotFound
-from failover.probes.names import Names
+from failover.probes.names import NameCache
 
 RESOLVE_WITHIN_S = 10.0
 NETWORK_BITS = {4: 16, 6: 48}
@@ -54,7 +54,7 @@ async def with_resolved_name(found: WayIn) -> tuple[WayIn, str]:
     """With the addresses that its host name has now, unless it has fixed ones; and why the name has none."""
     if found.ipv4 or found.ipv6:
         return found, ""
-    answer = await Names().resolve(found.hostname, RESOLVE_WITHIN_S)
+    answer = await NameCache().resolve(found.hostname, RESOLVE_WITHIN_S)
     return replace(found, resolved=answer.addresses), answer.error
 
 

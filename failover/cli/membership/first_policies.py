@@ -14,18 +14,18 @@ import yaml
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.membership.application_probe import Proposal, Routes, Workloads, propose_probes
+from failover.cli.membership.application_probe import ProposedProbe, Routes, RunningByCluster, propose_probes
 from failover.cli.membership.joining import join, name_of
 from failover.cli.membership.rights import Joining
 from failover.controller.clock import SystemClock
 from failover.kube.owner import OwnedCluster, owners_config
-from failover.kube.routes import Route, read_routes
+from failover.kube.routes import IngressRoute, read_routes
 from failover.kube.survey import Running, survey
 from failover.model.errors import TargetError
 from failover.model.policy import WorkloadRef
 from failover.model.text import one_line, some
 
-Fleet = Mapping[WorkloadRef, Mapping[str, Running]]
+RunningWorkloads = Mapping[WorkloadRef, Mapping[str, Running]]
 """Each workload, by the clusters that have it."""
 
 FLEET = """\
@@ -147,10 +147,10 @@ def _placement(clusters: Collection[str], all_of_them: Collection[str]) -> list[
     return [{"cluster": cluster} for cluster in sorted(clusters)]
 
 
-def _survey(contexts: list[str], wanted: Joining) -> tuple[Fleet, Routes]:
+def _survey(contexts: list[str], wanted: Joining) -> tuple[RunningWorkloads, Routes]:
     """The workloads that several of these clusters have, and each cluster's routes. Raises Stop."""
 
-    async def look(context: str) -> tuple[list[Running], list[Route]]:
+    async def look(context: str) -> tuple[list[Running], list[IngressRoute]]:
         cluster = OwnedCluster(owners_config(wanted.kubeconfig, context), SystemClock())
         try:
             return await survey(cluster), await read_routes(cluster)
@@ -158,7 +158,7 @@ def _survey(contexts: list[str], wanted: Joining) -> tuple[Fleet, Routes]:
             await cluster.close()
 
     places: dict[WorkloadRef, dict[str, Running]] = defaultdict(dict)
-    routes: dict[str, list[Route]] = {}
+    routes: dict[str, list[IngressRoute]] = {}
     for context in contexts:
         try:
             running, routes[name_of(context)] = asyncio.run(look(context))
@@ -172,7 +172,7 @@ def _survey(contexts: list[str], wanted: Joining) -> tuple[Fleet, Routes]:
     return {ref: places[ref] for ref in sorted(places, key=str) if len(places[ref]) > 1}, routes
 
 
-def _infrastructure(running: Fleet) -> dict[WorkloadRef, str]:
+def _infrastructure(running: RunningWorkloads) -> dict[WorkloadRef, str]:
     """The workloads that belong to their clusters, each with the reason."""
     return {
         ref: one.infrastructure
@@ -183,8 +183,8 @@ def _infrastructure(running: Fleet) -> dict[WorkloadRef, str]:
 
 
 def _write_applications(
-    folder: Path, running: Fleet, routes: Routes, clusters: Collection[str]
-) -> dict[str, Proposal]:
+    folder: Path, running: RunningWorkloads, routes: Routes, clusters: Collection[str]
+) -> dict[str, ProposedProbe]:
     """Write an application for each namespace of these workloads. Returns the probe that was proposed for each."""
     by_namespace: dict[str, dict[WorkloadRef, Mapping[str, Running]]] = defaultdict(dict)
     for ref, places in running.items():
@@ -199,7 +199,7 @@ def _write_applications(
     return proposals
 
 
-def _by_cluster(workloads: Fleet) -> Workloads:
+def _by_cluster(workloads: RunningWorkloads) -> RunningByCluster:
     found: dict[str, list[Running]] = defaultdict(list)
     for places in workloads.values():
         for cluster, one in places.items():
@@ -207,7 +207,7 @@ def _by_cluster(workloads: Fleet) -> Workloads:
     return found
 
 
-def probe_text(proposal: Proposal) -> str:
+def probe_text(proposal: ProposedProbe) -> str:
     """The lines of an application's `spec` about its probe. A probe that did not pass everywhere is a comment."""
 
     def comments() -> Iterator[str]:
@@ -226,7 +226,7 @@ def probe_text(proposal: Proposal) -> str:
     return "".join(f"  {line}\n" for line in lines)
 
 
-def application_text(name: str, workloads: Fleet, clusters: Collection[str]) -> str:
+def application_text(name: str, workloads: RunningWorkloads, clusters: Collection[str]) -> str:
     """The document of an application that runs already. A placement that all its workloads share is said once."""
     placements = {ref: _placement(places, clusters) for ref, places in workloads.items()}
     first, *others = placements.values()
@@ -253,7 +253,7 @@ def _flow(value: object) -> str:
     return yaml.safe_dump(value, sort_keys=False, default_flow_style=True, width=math.inf).strip()
 
 
-def _tell_of_probes(proposals: Mapping[str, Proposal]) -> None:
+def _tell_of_probes(proposals: Mapping[str, ProposedProbe]) -> None:
     if passing := [name for name, one in proposals.items() if one.passes]:
         render.paragraph(
             f"These got a `probe`, which passed in every cluster that runs them: {', '.join(passing)}."

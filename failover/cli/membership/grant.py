@@ -17,7 +17,7 @@ from failover.kube.access import by_namespace, in_words
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.checks import served_plurals
 from failover.kube.granting import (
-    Addition,
+    MissingGrant,
     add,
     controller_subject,
     creators_of,
@@ -35,11 +35,11 @@ from failover.model.text import one_line, some, without_name
 from failover.rendering import load_rendered
 
 T = TypeVar("T")
-Row = Mapping[str, Any]
+GrantRow = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Target:
+class GrantTarget:
     """A cluster that lacks rights. `context`: of the person's kubeconfig, "" for none. `uid`: its identity, "" if unknown."""
 
     name: ClusterName
@@ -49,10 +49,10 @@ class Target:
     applications: tuple[Manifests, ...]
 
 
-Grants = Mapping[Target, Addition]
+Grants = Mapping[GrantTarget, MissingGrant]
 
 
-def plan_grants(place: Place, answer: Row, kubeconfig: str, *, previous: bool) -> Grants:
+def plan_grants(place: Place, answer: GrantRow, kubeconfig: str, *, previous: bool) -> Grants:
     """The additions for the clusters that a deploy's plan found lacking. Changes nothing. Raises Stop unless all can be made."""
     names = [ApplicationName(part["application"]) for part in answer["plan"]["applications"]]
     result = policy_of(place) if place.is_pushed else load_rendered(place.policies)
@@ -68,7 +68,7 @@ def plan_grants(place: Place, answer: Row, kubeconfig: str, *, previous: bool) -
         if deployed is not None:
             wanted = [one for name in names for one in deployed.previous(cluster, name)]
         targets.append(
-            Target(
+            GrantTarget(
                 name=cluster,
                 uid=uid,
                 kubeconfig=kubeconfig,
@@ -81,10 +81,10 @@ def plan_grants(place: Place, answer: Row, kubeconfig: str, *, previous: bool) -
         raise Stop(
             exit_codes.ERROR, _listed("the rights cannot be granted, and nothing was changed", problems)
         )
-    return {target: one for target, one in zip(targets, found, strict=True) if isinstance(one, Addition)}
+    return {target: one for target, one in zip(targets, found, strict=True) if isinstance(one, MissingGrant)}
 
 
-async def _addition(cluster: OwnedCluster, target: Target) -> Addition:
+async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
     """Raises TargetError where the cluster is another one, or the person may not grant this."""
     if await cluster.uid() != target.uid:
         why = (
@@ -157,11 +157,11 @@ def make_grants(grants: Grants) -> None:
 
 
 def _in_each(
-    targets: Sequence[Target], work: Callable[[OwnedCluster, Target], Awaitable[T]]
+    targets: Sequence[GrantTarget], work: Callable[[OwnedCluster, GrantTarget], Awaitable[T]]
 ) -> list[T | TargetError]:
     """The result or the error of the same work in each cluster, a few at a time."""
 
-    async def in_one(target: Target) -> T | TargetError:
+    async def in_one(target: GrantTarget) -> T | TargetError:
         try:
             cluster = _open(target)
             try:
@@ -174,7 +174,7 @@ def _in_each(
     return asyncio.run(at_once(targets, in_one))
 
 
-def _open(target: Target) -> OwnedCluster:
+def _open(target: GrantTarget) -> OwnedCluster:
     """Raises LocalFault."""
     if not target.context:
         raise LocalFault(

@@ -20,17 +20,17 @@ from failover.cli.membership.endpoint import private_ranges, responder_of, way_i
 from failover.cli.membership.files import ASSUMED, document_text, kubeconfigs, noted_in, restore, write_whole
 from failover.cli.membership.fleet_state import read_fleet_state
 from failover.cli.membership.probe import connection_probe, is_ours, request_probe, run_probe
-from failover.cli.membership.rights import Joining, Member, grant_rights, provide_token
+from failover.cli.membership.rights import Joining, JoiningCluster, grant_rights, provide_token
 from failover.cli.membership.witnesses import witnesses_set
 from failover.controller.clock import SystemClock
 from failover.kube.connection.responses import MissingRight
 from failover.kube.growth import Growth, as_quantities, find_growth
 from failover.kube.owner import (
+    NodeLocation,
     OwnedCluster,
     WayIn,
     owners_config,
 )
-from failover.kube.owner import Place as Whereabouts
 from failover.kube.survey import ingress_services
 from failover.model.errors import LocalFault, PolicyError, TargetError
 from failover.model.ids import ClusterName
@@ -74,7 +74,7 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
             cluster = OwnedCluster(
                 replace(owners_config(wanted.kubeconfig, context), name=name), SystemClock()
             )
-            member = Member(
+            member = JoiningCluster(
                 place=place, context=context, name=name, wanted=wanted, cluster=cluster, fleet=fleet
             )
             joined = asyncio.run(_join(member, known))
@@ -121,14 +121,14 @@ def _policy(place: Place) -> Policy | None:
 class Joined:
     """A new member. `probed`: its probe from here, None without an endpoint. `ingress`: a Service that may be its endpoint."""
 
-    found: Whereabouts
+    found: NodeLocation
     result: LoadResult
     spec: Mapping[str, Any]
     probed: ProbeResult | None
     ingress: str
 
 
-async def _join(member: Member, known: Mapping[str, str]) -> Joined:
+async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
     """Set up one cluster."""
     cluster, wanted, name = member.cluster, member.wanted, member.name
     try:
@@ -171,7 +171,7 @@ async def _join(member: Member, known: Mapping[str, str]) -> Joined:
     )
 
 
-def _as_witness(member: Member) -> AbstractContextManager[None]:
+def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
     """Raises LocalFault for a cluster that holds objects of ours, and PolicyError."""
     name = ClusterName(member.name)
     if held := [one.application for one in member.fleet.deployed.held(name)]:
@@ -185,7 +185,7 @@ def _as_witness(member: Member) -> AbstractContextManager[None]:
     return witnesses_set(before, (*before.policy.fleet.witnesses, name))
 
 
-def _check_identity(context: str, name: str, found: Whereabouts, known: Mapping[str, str]) -> None:
+def _check_identity(context: str, name: str, found: NodeLocation, known: Mapping[str, str]) -> None:
     """Refuse one cluster under two names, and another one under a known name."""
     if same := [other for other, uid in known.items() if uid == found.uid and other != name]:
         raise LocalFault(
@@ -204,7 +204,7 @@ def _check_identity(context: str, name: str, found: Whereabouts, known: Mapping[
 def _document(
     file: Path,
     name: str,
-    found: Whereabouts,
+    found: NodeLocation,
     wanted: Joining,
     kubeconfig: Path,
 ) -> dict[str, Any]:
@@ -256,7 +256,7 @@ def _probe_of(way_in: WayIn, said: dict[str, Any]) -> dict[str, Any]:
 
 
 async def _written_with_best_probe(
-    member: Member, file: Path, document: dict[str, Any], way_in: WayIn | None, growth: Growth | None
+    member: JoiningCluster, file: Path, document: dict[str, Any], way_in: WayIn | None, growth: Growth | None
 ) -> LoadResult:
     """Write the document, with a request in place of a bare connection where one passes and the policies allow it."""
     spec = document["spec"]
@@ -266,7 +266,7 @@ async def _written_with_best_probe(
     return _written(member, file, document, growth)
 
 
-def _with_own_datacenter(member: Member, found: Whereabouts) -> Whereabouts:
+def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLocation:
     """Some clouds have the same zone in every region, such as `nova`. A datacenter belongs to one region."""
     policy, zone = _policy(member.place), _as_name(found.datacenter)
     region = member.wanted.region or _as_name(found.region)
@@ -286,7 +286,7 @@ def _as_name(text: str) -> str:
 
 
 def _written(
-    member: Member, file: Path, document: Mapping[str, Any], growth: Growth | None = None
+    member: JoiningCluster, file: Path, document: Mapping[str, Any], growth: Growth | None = None
 ) -> LoadResult:
     """Write the document if it says something new, and load the policies with it. Raises Stop, and restores the file, if they are invalid."""
     before = file.read_bytes() if file.exists() else None
@@ -313,7 +313,7 @@ def _written(
 # -- telling -----------------------------------------------------------------------------------------------------------
 
 
-def _tell(member: Member, joined: Joined) -> None:
+def _tell(member: JoiningCluster, joined: Joined) -> None:
     """Say what a person should know now."""
     spec, context = joined.spec, member.context
     nodes = f", {counted(joined.found.nodes, 'node')}" if joined.found.nodes is not None else ""

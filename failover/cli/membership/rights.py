@@ -23,13 +23,13 @@ from failover.kube.granting import (
     without_future_namespaces,
 )
 from failover.kube.owner import (
+    NodeLocation,
     OwnedCluster,
     for_an_administrator,
     kubeconfig_of,
     marked,
     rights_name,
 )
-from failover.kube.owner import Place as Whereabouts
 from failover.kube.rbac import manifest, objects_at
 from failover.kube.responder import responder_objects
 from failover.kube.tokens import is_refused, lifetime_s, make_token
@@ -64,7 +64,7 @@ class Joining:
 
 
 @dataclass(slots=True, kw_only=True)
-class Member:
+class JoiningCluster:
     """One cluster while it joins. `news`: sentences for the person."""
 
     place: Place
@@ -88,8 +88,8 @@ class Member:
 
 
 async def grant_rights(
-    member: Member,
-    found: Whereabouts,
+    member: JoiningCluster,
+    found: NodeLocation,
     result: LoadResult,
     refused: MissingRight | None,
 ) -> None:
@@ -167,7 +167,7 @@ def _with_pushed(policy: Policy, pushed: LoadResult | None) -> Policy:
     )
 
 
-def _may_miss_applications(member: Member, result: LoadResult) -> bool:
+def _may_miss_applications(member: JoiningCluster, result: LoadResult) -> bool:
     """Whether the fleet seems to have a store that this command could not read."""
     has_controllers = member.fleet.store.remote is not None or bool(result.policy.users)
     return not member.fleet.was_read and (has_controllers or member.joined_elsewhere(result.policy))
@@ -188,7 +188,7 @@ def _news_of(granted: Granted) -> Iterator[str]:
         yield f"No longer needed, and taken away: {words}."
 
 
-async def provide_token(member: Member, found: Whereabouts, policy: Policy) -> None:
+async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Policy) -> None:
     """Makes no token for a cluster that has joined on another machine, unless its account is new or the user asks for one."""
     if member.joined_elsewhere(policy):
         if found.fleet and member.wanted.token_for_s is None:
@@ -203,7 +203,7 @@ async def provide_token(member: Member, found: Whereabouts, policy: Policy) -> N
     await _renew_token(member, found.uid)
 
 
-async def _renew_token(member: Member, uid: str) -> None:
+async def _renew_token(member: JoiningCluster, uid: str) -> None:
     """Write the controller's kubeconfig, unless it has one that the cluster takes. A new token lasts as long as the old one did."""
     cluster, lasting_s = member.cluster, member.wanted.token_for_s
     if lasting_s is None and member.kubeconfig.exists():

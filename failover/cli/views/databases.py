@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from failover.cli import exit_codes, render
 from failover.cli.exit_codes import Stop
-from failover.status.database_rows import Database
+from failover.status.database_rows import DatabaseRow
 from failover.status.database_texts import role_text, safe_until_text
 from failover.status.document import Status
 from failover.status.times import is_current
@@ -12,7 +12,7 @@ from failover.status.times import is_current
 HEADINGS = ("DATABASE", "MEMBER", "ROLE", "SAFE UNTIL", "LAG")
 
 
-def member_rows(status: Status, databases: Iterable[Database]) -> list[list[str]]:
+def member_rows(status: Status, databases: Iterable[DatabaseRow]) -> list[list[str]]:
     return [
         [
             database["name"],
@@ -26,7 +26,7 @@ def member_rows(status: Status, databases: Iterable[Database]) -> list[list[str]
     ]
 
 
-def database_named(status: Status, name: str) -> Database:
+def database_named(status: Status, name: str) -> DatabaseRow:
     """Raises Stop if there is none."""
     known = {one["name"]: one for one in status.get("databases", [])}
     if name not in known:
@@ -49,7 +49,7 @@ def show_databases(status: Status, name: str, output: render.Format) -> None:
         _details(database)
 
 
-def _details(database: Database) -> None:
+def _details(database: DatabaseRow) -> None:
     used = (
         f"used by {', '.join(database['applications'])}"
         if database["applications"]

@@ -8,10 +8,10 @@ from failover.cli.views.ages import age, with_age
 from failover.cli.views.journal_text import overriding, workload
 from failover.cli.views.status_tables import cordons_of, replicas, stale, verdict_word
 from failover.execution.guards.rules import unexplained_overrides
-from failover.model.checks import Service
+from failover.model.checks import ServiceState
 from failover.model.text import without_name
 from failover.status.condition import Shown
-from failover.status.document import Application, Cluster, Place, Refusal, Status
+from failover.status.document import ApplicationRow, ClusterRow, PlaceRow, RefusalRow, Status
 from failover.status.of_automation import paused_by
 from failover.status.of_fleet import of_zones
 from failover.status.off_target import off_target
@@ -78,7 +78,9 @@ def explain(status: Status, name: str, output: render.Format) -> None:
         render.paragraph(f"Automation does nothing now: {sentence}")
 
 
-def _overridden_by(status: Status, clusters: list[Cluster], applications: list[Application]) -> list[str]:
+def _overridden_by(
+    status: Status, clusters: list[ClusterRow], applications: list[ApplicationRow]
+) -> list[str]:
     """The runs that concern these and for which a person overrode rules."""
     domains = {domain for item in clusters for domain in domains_of(item)}
     names = {item["name"] for item in applications}
@@ -100,7 +102,7 @@ def _unknown(status: Status, name: str) -> str:
     )
 
 
-def _superseded(status: Status, applications: set[str], clusters: list[Cluster]) -> list[str]:
+def _superseded(status: Status, applications: set[str], clusters: list[ClusterRow]) -> list[str]:
     """Runs for these applications or domains that another run has superseded, and who did it."""
     domains = {domain for item in clusters for domain in domains_of(item)}
     return [
@@ -114,7 +116,7 @@ def _superseded(status: Status, applications: set[str], clusters: list[Cluster])
     ]
 
 
-def _survivability(status: Status, applications: set[str], clusters: list[Cluster]) -> list[str]:
+def _survivability(status: Status, applications: set[str], clusters: list[ClusterRow]) -> list[str]:
     """The latest survivability results for these domains, or for these applications' promises."""
     asked = status.get("survivability")
     if asked is None:
@@ -166,7 +168,7 @@ def _holding_back(status: Status) -> list[str]:
 # -- one cluster -------------------------------------------------------------------------------------------------------
 
 
-def _cluster(status: Status, item: Cluster) -> None:
+def _cluster(status: Status, item: ClusterRow) -> None:
     place = f"{item['provider']} / {item['region']} / {item['datacenter']}"
     word = with_age(status, item["verdict"])
     render.line(f"{item['name']} ({place}): {render.paint(word, verdict_word(item['verdict']).colour)}")
@@ -224,7 +226,7 @@ def _votes(signal: Row) -> None:
         render.paragraph(text, indent="    ")
 
 
-def _what_would_change(item: Cluster) -> str:
+def _what_would_change(item: ClusterRow) -> str:
     verdict = item["verdict"]
     if verdict == "HEALTHY":
         quorum = item["signals"][0]["quorum"] if item["signals"] else "a quorum of"
@@ -241,11 +243,11 @@ def _what_would_change(item: Cluster) -> str:
 # -- one application ---------------------------------------------------------------------------------------------------
 
 
-def _application(status: Status, item: Application) -> None:
+def _application(status: Status, item: ApplicationRow) -> None:
     ready = with_age(status, f"{item['ready']} of {item['wanted']} replicas ready", inspected=True)
     render.paragraph(f"{item['name']}: {ready}")
     render.paragraph(_service(status, item), indent="  ")
-    if Service.UNVERIFIED in (service_of(item), *map(service_of, item["clusters"])):
+    if ServiceState.UNVERIFIED in (service_of(item), *map(service_of, item["clusters"])):
         render.paragraph(f"what would verify it: {_what_would_verify(item)}", indent="  ")
     render.line(f"  mode {item['mode']}, floor {item['floor']} %, on shortage {item['on_shortage']}")
     intended = off_target(status, item)
@@ -265,13 +267,13 @@ def _application(status: Status, item: Application) -> None:
         render.paragraph(text, indent="  ")
 
 
-def _service(status: Status, item: Application | Place, told: str = "") -> str:
+def _service(status: Status, item: ApplicationRow | PlaceRow, told: str = "") -> str:
     """`failing: HTTP 404 for shop.example.test, while west passes`. `told`: a reason that is not repeated."""
     word, reason = with_age(status, service_of(item)), item.get("service_reason", "")
     return f"{word}: {reason}" if reason and reason != told else word
 
 
-def _what_would_verify(item: Application) -> str:
+def _what_would_verify(item: ApplicationRow) -> str:
     if "service" not in item:
         return "a controller of this release, which checks every application"
     if not item["records"]:
@@ -282,7 +284,7 @@ def _what_would_verify(item: Application) -> str:
     )
 
 
-def _application_in(status: Status, item: Place, intended: int | None = None) -> None:
+def _application_in(status: Status, item: PlaceRow, intended: int | None = None) -> None:
     """One application in one cluster: ready replicas, its own verdict, the latest reading of its workloads."""
     word = replicas(item["ready"], item["wanted"], item["last_seen"], serves=item["serves"])
     parts = ["never read" if word == "-" else with_age(status, f"{word} ready", inspected=True)]
@@ -336,7 +338,7 @@ def _reading(found: Row, cluster: str) -> str:
     return f"{outcome}, {without_name(found['detail'], cluster)} ({age(found['seen_at'])} ago)"
 
 
-def _refusal(item: Refusal, domain: str) -> None:
+def _refusal(item: RefusalRow, domain: str) -> None:
     """One refusal of automation. `domain`: what a person would evacuate; "" where that is not known."""
     about = f"{item['application']}: " if item["application"] else ""
     rules = " ".join(f"--override {code}" for code in item.get("causes") or (item["code"],))

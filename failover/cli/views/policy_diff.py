@@ -23,7 +23,7 @@ CAUSES = {"Application": "application", "Cluster": "cluster", "DNSZone": "zone"}
 COLOURS = {"+": Colour.GREEN, "-": Colour.RED}
 
 
-class Change(TypedDict):
+class PolicyChange(TypedDict):
     """`change`: added, changed or removed. `consequences`: those that follow from the change of this file."""
 
     name: str
@@ -32,7 +32,7 @@ class Change(TypedDict):
     consequences: list[Data]
 
 
-def changes_between(before: Bundle, after: Bundle) -> list[Change]:
+def changes_between(before: Bundle, after: Bundle) -> list[PolicyChange]:
     """Files first, then the objects of each application."""
     found = [
         _change(name, before.files.get(name), after.files.get(name))
@@ -74,13 +74,15 @@ def _text(manifest: Manifest | None) -> str | None:
     )
 
 
-def _change(name: str, before: str | None, after: str | None) -> Change:
+def _change(name: str, before: str | None, after: str | None) -> PolicyChange:
     word = "added" if before is None else "removed" if after is None else "changed"
     lines = list(unified_diff((before or "").splitlines(), (after or "").splitlines(), lineterm="", n=2))[2:]
-    return Change(name=name, change=word, diff=lines, consequences=[])
+    return PolicyChange(name=name, change=word, diff=lines, consequences=[])
 
 
-def with_consequences(changes: list[Change], consequences: Sequence[Data], before: Bundle) -> list[Change]:
+def with_consequences(
+    changes: list[PolicyChange], consequences: Sequence[Data], before: Bundle
+) -> list[PolicyChange]:
     """Each consequence stands at the file that defined its cause; failing that, at the fleet's file or the first change."""
     if not changes or not consequences:
         return changes
@@ -91,13 +93,13 @@ def with_consequences(changes: list[Change], consequences: Sequence[Data], befor
             places |= {f"{word}/{name}": at for name in documents_by_name(file, kind)}
         if documents_by_name(file, "Fleet"):
             places["fleet"] = at
-    found: list[Change] = [{**one, "consequences": []} for one in changes]
+    found: list[PolicyChange] = [{**one, "consequences": []} for one in changes]
     for item in consequences:
         found[places.get(item["cause"], places.get("fleet", 0))]["consequences"].append(item)
     return found
 
 
-def show_changes(changes: list[Change], output: render.Format) -> None:
+def show_changes(changes: list[PolicyChange], output: render.Format) -> None:
     if render.data(changes, output):
         return
     for one in changes:

@@ -3,13 +3,13 @@
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.controller.zone_selftest import Result
+from failover.controller.zone_selftest import SelftestResult
 from failover.model.text import counted
 
 COLOURS = {
-    Result.HOLDS: render.Colour.GREEN,
-    Result.FAILS: render.Colour.RED,
-    Result.UNKNOWN: render.Colour.YELLOW,
+    SelftestResult.HOLDS: render.Colour.GREEN,
+    SelftestResult.FAILS: render.Colour.RED,
+    SelftestResult.UNKNOWN: render.Colour.YELLOW,
 }
 
 
@@ -36,10 +36,10 @@ def write_selftest(zone: str, found: dict[str, Any], output: render.Format) -> i
             render.paragraph(
                 f"{counted(found['left_over'], 'record set')} of an earlier selftest had to be removed first."
             )
-        count = {result: sum(row["result"] == result for row in rows) for result in Result}
+        count = {result: sum(row["result"] == result for row in rows) for result in SelftestResult}
         render.paragraph(
             f"{zone}: passed"
             if found["passed"]
-            else f"{zone}: not passed: {count[Result.FAILS]} failed, {count[Result.UNKNOWN]} could not be seen"
+            else f"{zone}: not passed: {count[SelftestResult.FAILS]} failed, {count[SelftestResult.UNKNOWN]} could not be seen"
         )
     return exit_codes.DONE if found["passed"] else exit_codes.UNHEALTHY

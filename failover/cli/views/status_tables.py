@@ -10,14 +10,14 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views import databases
 from failover.cli.views.ages import age
 from failover.execution.guards.rules import unexplained_overrides
-from failover.model.checks import Service
+from failover.model.checks import ServiceState
 from failover.model.records import label_of
 from failover.model.text import without_name
 from failover.model.user import User
 from failover.status import drill_texts
 from failover.status.condition import Condition, Rank, Shown
 from failover.status.conditions import conditions_of
-from failover.status.document import Cluster, Member, Run, Schedule, Status
+from failover.status.document import ClusterRow, EtcdMemberRow, RunRow, ScheduleRow, Status
 from failover.status.headline import headline_of
 from failover.status.of_automation import because, stale_sentence
 from failover.status.off_target import intended_beside_ready
@@ -25,7 +25,7 @@ from failover.status.offers import tasks_of, untold
 from failover.status.outages import (
     NOT_SERVING,
     OPEN,
-    Outage,
+    OutagePlace,
     domains_of,
     how_it_ended,
     outages,
@@ -74,7 +74,7 @@ def show(status: Status, output: render.Format, user: User | None = None) -> Non
         return
     wide = output is render.Format.WIDE
     screen = render.screen()
-    with redirect_stdout(render.Page(screen)) as top:
+    with redirect_stdout(render.TextPage(screen)) as top:
         _summary(status, user, wide=wide)
     tables = [_clusters(status, wide=wide), _applications(status, wide=wide), *_others(status, wide=wide)]
     if rows := databases.member_rows(status, status.get("databases", ())):
@@ -101,7 +101,7 @@ def show(status: Status, output: render.Format, user: User | None = None) -> Non
         render.paragraph(f"etcd: {', '.join(members)}")
 
 
-def _member_state(member: Member) -> str:
+def _member_state(member: EtcdMemberRow) -> str:
     """The member's condition above the tables says why it does not serve."""
     if member["trouble"]:
         return "does not serve"
@@ -232,7 +232,7 @@ def verdict_word(word: str, *, moved: bool = False) -> Coloured:
     return Coloured(word, Colour.RED if word in NOT_SERVING and not moved else Colour.YELLOW)
 
 
-def _cluster_ready(status: Status, item: Cluster, *, wide: bool) -> str:
+def _cluster_ready(status: Status, item: ClusterRow, *, wide: bool) -> str:
     """Ready replicas, with the age of the inventory where it is older than it should be."""
     counts = (item["replicas_ready"], item["replicas_wanted"], item["replicas_last_seen"])
     word = replicas(*counts, serves=item["serves"] or not wide)
@@ -241,7 +241,7 @@ def _cluster_ready(status: Status, item: Cluster, *, wide: bool) -> str:
     return f"{word}, {age(item['inventory_at'])} ago" if old else word
 
 
-def _cluster_notes(status: Status, item: Cluster, moved: Outage | None, *, wide: bool) -> list[str]:
+def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None, *, wide: bool) -> list[str]:
     """The notes in a cluster's row. `moved`: its outage, where that is over."""
     found = [how_it_ended(moved, clock.now())] if moved else []
     found += cordons_of(status, domains_of(item))
@@ -260,7 +260,7 @@ def _cluster_notes(status: Status, item: Cluster, moved: Outage | None, *, wide:
     return found
 
 
-def _votes(item: Cluster) -> str:
+def _votes(item: ClusterRow) -> str:
     """`4 of 5 vantages: refused`: the votes behind a verdict, short enough for a table; else the verdict's sentence."""
     signal_name = "C" if item["verdict"].startswith("CONTROL_PLANE") else "D"
     votes = [vote for one in item["signals"] if one["signal"] == signal_name for vote in one["votes"]]
@@ -274,7 +274,7 @@ def _votes(item: Cluster) -> str:
 
 def service_word(word: str) -> str:
     """A service state in its colour. `unverified` and `empty` are no problems, and have none."""
-    colours: dict[str, Colour] = {Service.SERVING: Colour.GREEN, Service.FAILING: Colour.RED}
+    colours: dict[str, Colour] = {ServiceState.SERVING: Colour.GREEN, ServiceState.FAILING: Colour.RED}
     return Coloured(word, colours[word]) if word in colours else word
 
 
@@ -359,7 +359,7 @@ def _drills(status: Status) -> list[Table]:
     return [one for one in tables if one.rows]
 
 
-def run_table(runs: Sequence[Run], *, notes: bool = True) -> Table:
+def run_table(runs: Sequence[RunRow], *, notes: bool = True) -> Table:
     """Runs, one a line; also what `history` shows. `notes`: with the sentence about each."""
     rows = [
         [
@@ -385,14 +385,14 @@ def state_of_run(run: Mapping[str, Any]) -> str:
     return str(run.get("outcome", "done") if run["state"] == "done" else run["state"])
 
 
-def _note_on_run(run: Run) -> str:
+def _note_on_run(run: RunRow) -> str:
     missing = run.get("missing") if run["state"] == "done" else ""
     return str(
         (run["halted"] and run["halted"]["sentence"]) or missing or run["sentence"] or run["waits_for"]
     )
 
 
-def _any_open(runs: Sequence[Run]) -> bool:
+def _any_open(runs: Sequence[RunRow]) -> bool:
     return any(item["state"] in OPEN for item in runs)
 
 
@@ -449,7 +449,7 @@ def _notifiers(status: Status) -> Table:
     return Table(headings=["NOTIFIER", "TYPE", "WAITING", "NOTE"], rows=rows)
 
 
-def _last_run(item: Schedule) -> str:
+def _last_run(item: ScheduleRow) -> str:
     """How and when a schedule last ended."""
     return f"{item['result']} {_minute(item['at'])}".strip() if item["result"] else "never ran"
 

@@ -22,7 +22,7 @@ class WayBack(Protocol):
         ...
 
 
-class Attaching:
+class AttachCommand:
     """`way_back`: None unless the store is detached. `ends`: is set once the controller has to start anew."""
 
     def __init__(self, context: Context, way_back: WayBack | None, ends: asyncio.Event) -> None:

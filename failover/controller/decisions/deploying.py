@@ -16,8 +16,8 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import (
     ClusterObjects,
     ObjectRef,
+    ObjectStanding,
     Release,
-    Standing,
     Traits,
     WantedObject,
     WebhookRole,
@@ -29,7 +29,7 @@ from failover.model.snapshot import Needed, Snapshot
 from failover.planner.objects.holds import is_named
 from failover.policy.fields import closest
 
-Objects = tuple[ClusterObjects, ...]
+ObjectReadings = tuple[ClusterObjects, ...]
 SEEN_S = 15.0
 """How long the objects read for a shown plan may be reused, once, to start that plan."""
 
@@ -142,9 +142,9 @@ class LiveObjectCache:
     """
 
     context: Context
-    _latest: tuple[tuple[Release, ...], float, Objects] | None = None
+    _latest: tuple[tuple[Release, ...], float, ObjectReadings] | None = None
 
-    async def read(self, wanted: PlanRequest, *, seen: bool, keep: bool = False) -> Objects:
+    async def read(self, wanted: PlanRequest, *, seen: bool, keep: bool = False) -> ObjectReadings:
         """The live objects of a deploy, or of the intended versions for a failback or a sync; empty for other kinds of run.
 
         `seen`: a person has just seen the plan, so the cached reading may be used. `keep`: cache this reading.
@@ -178,7 +178,7 @@ class LiveObjectCache:
 
 
 def snapshot_for_request(
-    snapshot: Snapshot, context: Context, wanted: PlanRequest, objects: Objects
+    snapshot: Snapshot, context: Context, wanted: PlanRequest, objects: ObjectReadings
 ) -> Snapshot:
     """The snapshot that a deploy or a removal plans with. Other runs plan with the intended versions."""
     if wanted.run_kind.removes_objects:
@@ -251,7 +251,10 @@ def release_needs_saving(context: Context, plan: Plan) -> bool:
 
 def _pending_in(part: ApplicationPlan) -> list[ClusterName]:
     """The clusters that get the version later."""
-    return [*(row.cluster for row in part.objects if row.standing is Standing.OWED), *part.awaits_promotion]
+    return [
+        *(row.cluster for row in part.objects if row.standing is ObjectStanding.OWED),
+        *part.awaits_promotion,
+    ]
 
 
 def proves_a_version(context: Context, plan: Plan) -> bool:

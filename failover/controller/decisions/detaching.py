@@ -22,7 +22,7 @@ MakeStore = Callable[[int, dict[str, str]], None]
 """Makes the local copy a store with this epoch and these documents. It blocks."""
 
 
-class Detaching:
+class DetachCommand:
     """`ends` is set once the controller has to start anew, on its own store."""
 
     def __init__(

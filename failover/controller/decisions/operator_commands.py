@@ -12,7 +12,7 @@ from typing import Any
 
 from failover.controller.decisions.deploying import (
     LiveObjectCache,
-    Objects,
+    ObjectReadings,
     proves_a_version,
     release_needs_saving,
     save_release,
@@ -25,7 +25,7 @@ from failover.controller.decisions.missing_rights import DeployRights, check_dep
 from failover.controller.decisions.open_run import open_run
 from failover.controller.decisions.override_hints import (
     Hint,
-    Planned,
+    PlanAndRefusals,
     hint_for,
     notes_on_overrides,
     override_command,
@@ -83,7 +83,7 @@ from failover.planner import plan as make_plan
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Prepared:
+class CheckedPlan:
     """A plan, why it is refused, and the evidence. `command`: overrides the rules that refuse it; "" for none.
 
     `also_overridden`: explains the rules of that command which `refusals` do not show.
@@ -263,7 +263,9 @@ class Commands:
         fresh = with_overridden(fresh, situation, actor=caller.actor)
         return await self._open(fresh, asked, request, caller, taken)
 
-    async def _prepare(self, request: api.Planning, caller: Caller, taken: tuple[Run, ...] = ()) -> Prepared:
+    async def _prepare(
+        self, request: api.Planning, caller: Caller, taken: tuple[Run, ...] = ()
+    ) -> CheckedPlan:
         """Read the fleet, plan, and ask the guards."""
         if request.kind in (RunKind.DEPLOY, RunKind.PRUNE) and not is_automatic(caller.actor):
             await self._context.releases.read_files()
@@ -281,7 +283,7 @@ class Commands:
         if self._context.judgement.warm_up is None:  # a silent cluster may have held the look up for seconds
             judgement = self._context.judgement
 
-        async def plan_with(overrides: tuple[str, ...]) -> Planned:
+        async def plan_with(overrides: tuple[str, ...]) -> PlanAndRefusals:
             return await self._check(
                 replace(wanted, overrides=overrides),
                 judgement,
@@ -300,7 +302,7 @@ class Commands:
         elif not plan.hypothetical:
             hint = await hint_for((plan, refusals), wanted.overrides, plan_with)
         command = override_command(wanted.run_kind, request, hint.rules) if hint.rules else ""
-        return Prepared(
+        return CheckedPlan(
             plan=plan,
             refusals=refusals,
             asked=asked,
@@ -315,10 +317,10 @@ class Commands:
         judgement: Judgement,
         actor: str,
         taken: tuple[Run, ...],
-        objects: Objects,
+        objects: ObjectReadings,
         *,
         read_only: bool,
-    ) -> Planned:
+    ) -> PlanAndRefusals:
         """`read_only`: for `get` and `diff`, which no run holds up."""
         context = self._context
         snapshot, situation = as_after(taken, context, wanted, judgement)
@@ -344,7 +346,9 @@ class Commands:
         else:
             await context.observed.refresh_all(context.policy)
 
-    async def _read_objects(self, wanted: PlanRequest, *, seen: bool = False, keep: bool = False) -> Objects:
+    async def _read_objects(
+        self, wanted: PlanRequest, *, seen: bool = False, keep: bool = False
+    ) -> ObjectReadings:
         """The objects that a deploy or a removal is about, as they stand now."""
         if wanted.run_kind.removes_objects:
             return await read_owned_objects(self._context, rows_to_remove(self._context, wanted))

@@ -9,7 +9,7 @@ from failover.model import api
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 
-Planned = tuple[Plan, tuple[Refusal, ...]]
+PlanAndRefusals = tuple[Plan, tuple[Refusal, ...]]
 """A plan with the refusals of the whole run."""
 
 ROUNDS_MAX = 6
@@ -28,7 +28,9 @@ class Hint:
 
 
 async def hint_for(
-    planned: Planned, overrides: Iterable[str], plan_with: Callable[[tuple[str, ...]], Awaitable[Planned]]
+    planned: PlanAndRefusals,
+    overrides: Iterable[str],
+    plan_with: Callable[[tuple[str, ...]], Awaitable[PlanAndRefusals]],
 ) -> Hint:
     """Plans again with more overrides until nothing is refused. Empty if nothing is refused, or if overrides do not help."""
     before = tuple(overrides)

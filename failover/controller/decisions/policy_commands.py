@@ -12,7 +12,7 @@ from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.stakes import stakes_of
 from failover.controller.stored_policy import (
-    Revision,
+    PolicyRevision,
     StoredPolicySource,
     read_bundle,
     revisions_in,
@@ -55,7 +55,7 @@ class PolicyCommands:
             **verb(api.POLICY_PUSH, self.push),
         }
 
-    async def _revisions(self) -> list[Revision]:
+    async def _revisions(self) -> list[PolicyRevision]:
         return (await revisions_in(self._store))[1] if isinstance(self._source, StoredPolicySource) else []
 
     async def history(self, request: api.Nothing, caller: Caller) -> api.Data:
@@ -272,7 +272,7 @@ class PolicyCommands:
                 revoked = _digests(context.policy).keys() - _digests(result.policy).keys()
                 if len(known) == REVISIONS_KEPT:  # the oldest one goes now
                     revoked |= set(known[0].revoked)
-                revision = Revision(
+                revision = PolicyRevision(
                     number=request.base + 1,
                     by=actor,
                     at=context.now().wall,

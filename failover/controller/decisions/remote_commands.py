@@ -17,8 +17,8 @@ from failover.model.journal import RequestAnswered
 from failover.model.store_member import LEFT_BEHIND
 from failover.model.user import User
 
-Execute = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
-Key = tuple[str, str]
+ExecuteRequest = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
+RequestKey = tuple[str, str]
 REMEMBERED = 1000
 """Refusals are not journaled. They are remembered, so that a late copy of a refused request changes nothing either."""
 UNDECIDED = (StoreError, Conflict, NotLeader)
@@ -27,9 +27,9 @@ UNDECIDED = (StoreError, Conflict, NotLeader)
 class RemoteCommands:
     """`carry_out`: as for a local command."""
 
-    def __init__(self, context: Context, carry_out: Execute) -> None:
+    def __init__(self, context: Context, carry_out: ExecuteRequest) -> None:
         self._context, self._carry_out = context, carry_out
-        self._tasks: dict[Key, tuple[str, asyncio.Task[api.Data]]] = {}
+        self._tasks: dict[RequestKey, tuple[str, asyncio.Task[api.Data]]] = {}
 
     async def execute(self, user: User, route: api.Route[Any], fields: api.Data, request_id: str) -> api.Data:
         """`fields`: as they arrived, for the digest. Raises NotLeader, NotPermitted, and the command's errors."""
@@ -78,7 +78,7 @@ class RemoteCommands:
             )
         return answer
 
-    def _forget(self, key: Key, task: asyncio.Task[api.Data]) -> None:
+    def _forget(self, key: RequestKey, task: asyncio.Task[api.Data]) -> None:
         if task.cancelled() or task.exception() is None or isinstance(task.exception(), UNDECIDED):
             del self._tasks[key]
         for old in [name for name, (_, one) in self._tasks.items() if one.done()][:-REMEMBERED]:

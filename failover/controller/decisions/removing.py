@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 
-from failover.controller.decisions.deploying import Objects
+from failover.controller.decisions.deploying import ObjectReadings
 from failover.controller.state.context import Context
 from failover.controller.state.heirs import heirs_of, tenants_of, unread_manifests
 from failover.controller.state.unanswered_objects import row_without_uid, unanswered_in
@@ -25,10 +25,10 @@ from failover.model.objects import (
     ClusterObjects,
     Listing,
     ObjectRef,
+    ObjectStanding,
     ObjectState,
     OwnedObject,
     RemovalFacts,
-    Standing,
 )
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.plan_request import PlanRequest
@@ -132,7 +132,7 @@ def _is_extra(context: Context, cluster: ClusterName, row: OwnedObject) -> bool:
     return wanted is not None and all(item.ref != row.ref for item in wanted)
 
 
-async def read_owned_objects(context: Context, removal: Removal) -> Objects:
+async def read_owned_objects(context: Context, removal: Removal) -> ObjectReadings:
     """Read the state of these objects, and the facts that may keep them. A cluster that does not answer has `taken_mono` None,
     and delays no other.
     """
@@ -239,7 +239,7 @@ def is_news(context: Context, plan: Plan) -> bool:
         part.left_out is None
         and (
             (plan.run_kind is not RunKind.PRUNE and not deletions.is_deleted(part.application))
-            or any(row.standing is Standing.OWED for row in part.objects)
+            or any(row.standing is ObjectStanding.OWED for row in part.objects)
             or _settles_a_debt(context, part)
         )
         for part in plan.applications
@@ -257,7 +257,7 @@ def _settles_a_debt(context: Context, part: ApplicationPlan) -> bool:
 
 def staying_uids(context: Context, rows: Iterable[ObjectRow]) -> tuple[str, ...]:
     """The UIDs of the objects that a plan shows as staying."""
-    return _uids(context, (row for row in rows if not row.applied and row.standing is Standing.SAME))
+    return _uids(context, (row for row in rows if not row.applied and row.standing is ObjectStanding.SAME))
 
 
 @asynccontextmanager
@@ -285,10 +285,10 @@ async def ordered(context: Context, plan: Plan, actor: str) -> AsyncIterator[Non
 def _orders(context: Context, plan: Plan, actor: str) -> Iterator[Deletion]:
     deletions, pruned = context.releases.deletions, plan.run_kind is RunKind.PRUNE
     for part in plan.applications if not is_automatic(actor) else ():
-        rows = [row for row in part.objects if row.applied or row.standing is Standing.OWED]
+        rows = [row for row in part.objects if row.applied or row.standing is ObjectStanding.OWED]
         if part.left_out is not None or (pruned and (not rows or deletions.is_deleted(part.application))):
             continue
-        owed = {row.cluster for row in rows if row.standing is Standing.OWED}
+        owed = {row.cluster for row in rows if row.standing is ObjectStanding.OWED}
         yield Deletion(
             application=part.application,
             kind=plan.run_kind,

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from failover.controller.decisions.override_hints import Planned
+from failover.controller.decisions.override_hints import PlanAndRefusals
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import is_automatic
 from failover.model.ids import RunId
@@ -26,7 +26,7 @@ def with_runs_under_way(plan: Plan, context: Context) -> Plan:
     return replace(plan, applications=tuple(map(noted, plan.applications)))
 
 
-def with_orphaned_runs(planned: Planned, context: Context) -> Planned | None:
+def with_orphaned_runs(planned: PlanAndRefusals, context: Context) -> PlanAndRefusals | None:
     """The plan and its refusals, which name the command that continues a person's run; None if no such run is in the way.
 
     Call it only while no process leads: then nothing drives a run that is `running`.

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 from datetime import datetime
 
 from failover.controller.state.context import Context
-from failover.execution.drills.measuring import Move, recovery_of
+from failover.execution.drills.measuring import MoveTimes, recovery_of
 from failover.model.database_steps import DatabaseStep
 from failover.model.drills import DrillBegan, Recovery
 from failover.model.ids import ApplicationName
@@ -47,7 +47,7 @@ def recoveries_of(
             continue
         sent = (run.steps[one.id].intended_at for one in steps if isinstance(one, ChangeRecordsStep))
         named = mono_of(context, min(filter(None, sent), default=began))
-        move = Move(
+        move = MoveTimes(
             sources=run.plan.sources,
             began_mono=began_mono,
             named_mono=named,
@@ -59,7 +59,7 @@ def recoveries_of(
     return found
 
 
-class Switches:
+class Switchovers:
     """The announced switches of databases in these runs: each from its first change of a role to the end of its run."""
 
     def __init__(self, context: Context, runs: Iterable[Run]) -> None:

@@ -42,7 +42,7 @@ SENTENCE_MAX = 1000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Prepared:
+class CheckedDrill:
     """`answer`: of the command `plan`. `faults`: what a drill of the way `plan` has found."""
 
     began: DrillBegan
@@ -121,7 +121,7 @@ class DrillCommands:
     async def _journal(self, events: list[Entry], caller: Caller, answer: api.Data) -> None:
         await self.context.append([*((DRILLS, one) for one in events), *caller.receipt(answer)])
 
-    async def _without_runs(self, found: Prepared) -> DrillEnded | None:
+    async def _without_runs(self, found: CheckedDrill) -> DrillEnded | None:
         """The end of a drill that moves nothing."""
         began = found.began
         if found.refusals:
@@ -138,7 +138,7 @@ class DrillCommands:
         sentence = one_line(faults or passed, SENTENCE_MAX) + not_proven_clause(began)
         return DrillEnded(id=began.id, outcome=outcome, sentence=sentence)
 
-    async def _prepare(self, request: api.Drilling, caller: Caller) -> Prepared:
+    async def _prepare(self, request: api.Drilling, caller: Caller) -> CheckedDrill:
         context = self.context
         if self.alone:
             raise UsageError("a drill needs a running controller, which measures it and brings it home")
@@ -176,11 +176,11 @@ class DrillCommands:
             )
             found = (*failing, *unsurvived, *readiness.of_the_pages(conditions), *unmeasured)
             faults = (*(one.sentence for one in found), *missing, *standby_problems(status), *unkept)
-            return Prepared(began=began, answer=answer, refusals=tuple(refusals), faults=faults)
+            return CheckedDrill(began=began, answer=answer, refusals=tuple(refusals), faults=faults)
         if not refusals:
             refusals += (*failing, *readiness.of_the_moment(context, drill, plan, conditions))
             refusals += (*_of_the_plan(began, plan, answer), *unsurvived, *unmeasured)
-        return Prepared(
+        return CheckedDrill(
             began=began,
             answer=answer,
             refusals=tuple({one.code: one for one in reversed(refusals)}.values())[::-1],

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import assert_never
 
-from failover.controller.drills.clients import Switches, affected_by, fresh_s, mono_of, recoveries_of
+from failover.controller.drills.clients import Switchovers, affected_by, fresh_s, mono_of, recoveries_of
 from failover.controller.drills.commands import Execute, drain_of
 from failover.controller.drills.incidents import measure_incidents
 from failover.controller.drills.kept import failures_so_far, measure_kept
@@ -14,7 +14,7 @@ from failover.controller.drills.leftovers import Leftover, leftovers, unread_nam
 from failover.controller.drills.readiness import unhealthy
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.execution.drills.conduct import Abort, End, GoHome, Measure, Sight, Wait, next_move
+from failover.execution.drills.conduct import Abort, DrillMoment, End, GoHome, KeepWaiting, Measure, next_move
 from failover.execution.drills.ending import ending
 from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.measuring import counted_in, provable, too_many_failures
@@ -81,7 +81,7 @@ class Conductor:
             move = next_move(record, sight := self._look(record, runs))
         self._refused = self._refused if isinstance(move, GoHome | End) else None
         match move:
-            case Wait():
+            case KeepWaiting():
                 context.drill_doing = move.doing
                 if move.doing == sight.first and context.deciding:
                     # Automation reconsiders a lost region once a second, so a look at the same pace would always meet it.
@@ -110,14 +110,14 @@ class Conductor:
             case _:
                 assert_never(move)
 
-    def _look(self, record: DrillRecord, runs: tuple[Run, ...]) -> Sight:
+    def _look(self, record: DrillRecord, runs: tuple[Run, ...]) -> DrillMoment:
         context, own = self._context, {run.id for run in runs}
         measures = bool(runs) and runs[0].state.final and record.measured is None and record.turned is None
         losses = [f"run {one.id} comes first" for one in context.runs_under_way() if one.id not in own]
         warms_up = context.judgement.warm_up is not None
         away = any(one.run in own for one in context.history.displacements)
         left = self._left(runs[0]) if runs and runs[-1].state.final and not away else []
-        return Sight(
+        return DrillMoment(
             now=context.now().wall,
             runs=runs,
             away=away,
@@ -174,7 +174,7 @@ class Conductor:
     # -- requests by name ----------------------------------------------------------------------------------------------
 
     def _failing(self, record: DrillRecord, runs: Sequence[Run]) -> str:
-        context, switches = self._context, Switches(self._context, runs)
+        context, switches = self._context, Switchovers(self._context, runs)
         since = max(mono_of(context, record.began_at), context.now().mono - WINDOW_S)
         for name in affected_by(record.began, context.policy):
             samples = [one for one in context.name_samples.since(name, since) if not switches.excuse(one)]
@@ -187,7 +187,7 @@ class Conductor:
 
         Of an application that is not proven, only failures count.
         """
-        context, excuse = self._context, Switches(self._context, runs).excuse
+        context, excuse = self._context, Switchovers(self._context, runs).excuse
         if self._counted[0] != record.id:
             self._counted = (record.id, mono_of(context, record.began_at), Requests())
         _, since, settled = self._counted

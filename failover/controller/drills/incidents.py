@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from failover.controller.drills.clients import mono_of, recoveries_of
 from failover.controller.state.context import Context
 from failover.execution.drills.conduct import MEASURES_S
-from failover.model.checks import Service
+from failover.model.checks import ServiceState
 from failover.model.drills import DRILLS, IncidentMeasured, Lag, Recovery
 from failover.model.journal import Run
 
@@ -40,7 +40,7 @@ async def measure_incidents(context: Context) -> None:
 
 def _is_awaited(context: Context, recovery: Recovery, age_s: float) -> bool:
     """An unverified application may never get a request that succeeds, so it delays the other measurements for less long."""
-    unverified = context.checks.of_application(recovery.application) is Service.UNVERIFIED
+    unverified = context.checks.of_application(recovery.application) is ServiceState.UNVERIFIED
     return recovery.seconds is None and age_s <= (MEASURES_S if unverified else PATIENCE_S)
 
 

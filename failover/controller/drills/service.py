@@ -5,15 +5,14 @@ from http import HTTPStatus
 
 from failover.controller.drills.clients import affected_by, applications_among, fresh_s
 from failover.controller.state.context import Context
-from failover.model.checks import Service
+from failover.model.checks import ServiceState
 from failover.model.drills import DrillBegan, NotProven
 from failover.model.ids import ApplicationName
 from failover.model.plan import Plan, counts_on
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import one_line, some
-from failover.status.document import Application as ApplicationRow
-from failover.status.document import Status
+from failover.status.document import ApplicationRow, Status
 from failover.status.service_texts import service_of
 
 NAMED, REASON_MAX = 3, 200
@@ -27,7 +26,7 @@ def of_failing_clusters(status: Status, plan: Plan, moved: Collection[str]) -> I
         causes += [
             f"{application['name']} is failing in {one['cluster']}: {one.get('service_reason', '')}"
             for one in application["clusters"]
-            if service_of(one) == Service.FAILING
+            if service_of(one) == ServiceState.FAILING
             or (one.get("check") == "fails" and one["cluster"] in targets)
         ]
     if causes:
@@ -52,7 +51,7 @@ def _why_not_proven(context: Context, application: Application, row: Application
         return "it has no DNS name that vantages could request"
     if probe is not None and HTTPStatus.NOT_FOUND in probe.statuses and not probe.body_contains:
         return "its probe accepts HTTP 404, which an ingress also answers without the application"
-    if service_of(row) == Service.UNVERIFIED and not _is_served_by_name(context, application):
+    if service_of(row) == ServiceState.UNVERIFIED and not _is_served_by_name(context, application):
         return row["service_reason"]
     return ""
 

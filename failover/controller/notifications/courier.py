@@ -8,7 +8,7 @@ from functools import partial
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, TargetError, Throttled
-from failover.model.notifier import Event, Message, Notifier, NotifierType
+from failover.model.notifier import Message, MessageEvent, Notifier, NotifierType
 from failover.model.ports import Sender
 from failover.model.time import doubling_s
 from failover.paging.messages import REPEAT_S, heartbeat_of, linking, message_of
@@ -23,11 +23,11 @@ OTHERWISE_AFTER_S = 30.0
 CHECK_EVERY_S = 10.0
 KEEP_NOTHING_OPEN = (NotifierType.SLACK, NotifierType.APPRISE)
 """People read these, and need no resolution of news."""
-HEARTBEAT = ("", None, Event.HEARTBEAT)
+HEARTBEAT = ("", None, MessageEvent.HEARTBEAT)
 
 
 @dataclass(frozen=True, slots=True)
-class Attempts:
+class SendAttempts:
     """`due`: monotonic seconds."""
 
     failures: int = 0
@@ -41,7 +41,7 @@ class Courier:
         self._context, self._sender, self._kept = context, sender, kept
         self.notifier = notifier
         self.file_problem = self.warning = ""
-        self._attempts: dict[object, Attempts] = {}
+        self._attempts: dict[object, SendAttempts] = {}
         self._throttled_until = self._checked_at = float("-inf")
         self._failing_since: float | None = None
         self._sending: asyncio.Task[None] | None = None
@@ -70,16 +70,16 @@ class Courier:
         jobs = {(*thread.id, event): (thread, event) for thread, event in self._jobs(holding)}
         self._attempts = {key: one for key, one in self._attempts.items() if key in jobs or key == HEARTBEAT}
         attempts, fleet = self._attempts, linking(self._context.policy.fleet, self._context.dashboard_url)
-        due = [key for key in jobs if attempts.get(key, Attempts()).due <= now.mono]
+        due = [key for key in jobs if attempts.get(key, SendAttempts()).due <= now.mono]
         if due:
             key = min(
-                due, key=lambda one: (attempts.get(one, Attempts()).failures, *self._urgency(*jobs[one]))
+                due, key=lambda one: (attempts.get(one, SendAttempts()).failures, *self._urgency(*jobs[one]))
             )
             thread, event = jobs[key]
             latest = holding.get(thread.topic.key) or waning(thread.topic)
             message = message_of(thread, event, self.notifier.name, fleet, latest)
             self._sending = start_task(partial(self._send, key, message, thread), report)
-        elif beats and self.notifier.heartbeat_s and attempts.get(HEARTBEAT, Attempts()).due <= now.mono:
+        elif beats and self.notifier.heartbeat_s and attempts.get(HEARTBEAT, SendAttempts()).due <= now.mono:
             message = heartbeat_of(self.notifier, fleet, now.wall)
             self._sending = start_task(partial(self._send, HEARTBEAT, message, None), report)
 
@@ -88,18 +88,22 @@ class Courier:
         for thread, event in (
             waiting(self._kept.outbox, name) if self.notifier.type in KEEP_NOTHING_OPEN else ()
         ):
-            if event is Event.RESOLVED and thread.topic.code in NEWS:
+            if event is MessageEvent.RESOLVED and thread.topic.code in NEWS:
                 self._kept.outbox = after_attempt(self._kept.outbox, thread, name, event)
 
-    def _jobs(self, holding: Mapping[str, Topic]) -> Iterator[tuple[Thread, Event]]:
+    def _jobs(self, holding: Mapping[str, Topic]) -> Iterator[tuple[Thread, MessageEvent]]:
         outbox = self._kept.outbox
         yield from (job for job in waiting(outbox, self.notifier.name) if self._kept.may_send(job[0]))
         if self.notifier.type is NotifierType.ALERTMANAGER:
             yield from (
-                (one, Event.FIRING) for one in outbox.threads if one.ended is None and self._has_fired(one)
+                (one, MessageEvent.FIRING)
+                for one in outbox.threads
+                if one.ended is None and self._has_fired(one)
             )
         elif self.notifier.type not in KEEP_NOTHING_OPEN:
-            yield from ((one, Event.FIRING) for one in outbox.threads if self._needs_repeat(one, holding))
+            yield from (
+                (one, MessageEvent.FIRING) for one in outbox.threads if self._needs_repeat(one, holding)
+            )
 
     def _needs_repeat(self, thread: Thread, holding: Mapping[str, Topic]) -> bool:
         """An adopted page is repeated once while its matter holds. That wakes somebody only if the copy was outdated."""
@@ -111,35 +115,35 @@ class Courier:
         delivery = thread.at(self.notifier.name)
         return delivery is not None and delivery.fired
 
-    def _urgency(self, thread: Thread, event: Event) -> tuple[bool, ...]:
+    def _urgency(self, thread: Thread, event: MessageEvent) -> tuple[bool, ...]:
         return (
             self._has_fired(thread),
-            event is Event.FIRING,
+            event is MessageEvent.FIRING,
             thread.ended is not None,
             thread.topic.severity != "page",
         )
 
     async def _send(self, key: object, message: Message, thread: Thread | None) -> None:
         context, notifier, began = self._context, self.notifier, self._context.now().mono
-        failures = self._attempts.get(key, Attempts()).failures + 1
+        failures = self._attempts.get(key, SendAttempts()).failures + 1
         back_off_s = doubling_s(failures, 1.0, BACK_OFF_MAX_S)
-        self._attempts[key] = Attempts(failures, began + back_off_s)  # also after a defect
+        self._attempts[key] = SendAttempts(failures, began + back_off_s)  # also after a defect
         self._failing_since = began if self._failing_since is None else self._failing_since
         try:
             await self._sender.send(notifier, message)
         except TargetError as error:
             self._failed(error, message, thread, back_off_s)
             refused = isinstance(error, Rejected) and thread is not None
-            self._attempts[key] = Attempts(
+            self._attempts[key] = SendAttempts(
                 failures, context.now().mono + (REFUSED_AGAIN_S if refused else back_off_s)
             )
             return
         self._failing_since = None
-        self._attempts[key] = Attempts(0, began + (notifier.heartbeat_s if thread is None else REPEAT_S))
+        self._attempts[key] = SendAttempts(0, began + (notifier.heartbeat_s if thread is None else REPEAT_S))
         outbox = self._kept.outbox.with_trouble(notifier.name, "", context.now().wall)
         if thread is not None:
             outbox = after_attempt(outbox, thread, notifier.name, message.event)
-            if message.event is Event.RESOLVED or not self._has_fired(thread):
+            if message.event is MessageEvent.RESOLVED or not self._has_fired(thread):
                 context.emit_event(
                     "notify.sent", f"{notifier.name}: {message.event}: {message.key}", notifier=notifier.name
                 )

@@ -23,8 +23,7 @@ from failover.paging.topics import (
     without_controller,
 )
 from failover.status.condition import Condition
-from failover.status.document import Notifier as NotifierRow
-from failover.status.document import Status
+from failover.status.document import NotifierRow, Status
 from failover.supervision import cancel_and_wait, start_task
 
 RELEARN_S = 90.0

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from failover.controller.copy_keeper import Content, CopyKeeper
+from failover.controller.copy_keeper import CopyContent, CopyKeeper
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.execution.guards.permits import grant_page_copy
@@ -23,7 +23,7 @@ from failover.paging.open_pages import (
 
 READ_EVERY_S = 60.0
 """The leader finds a page that a standby has sent without a store within this time."""
-Pages = Content[OpenPage]
+Pages = CopyContent[OpenPage]
 
 
 class PageKeeper(CopyKeeper[OpenPage]):

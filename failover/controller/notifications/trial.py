@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import TypedDict
 
 from failover.model.errors import TargetError, Throttled, UsageError
-from failover.model.notifier import Event, Message, Notifier
+from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Policy
 from failover.model.ports import Clock, Sender
 from failover.paging.messages import message_of, trial_thread
@@ -43,7 +43,7 @@ async def send_trials(
         try:
             result["warning"] = await sender.check(notifier)
             await _send(
-                sender, clock, notifier, message_of(thread, Event.FIRING, notifier.name, policy.fleet)
+                sender, clock, notifier, message_of(thread, MessageEvent.FIRING, notifier.name, policy.fleet)
             )
             result["sent"] = True
             try:
@@ -51,7 +51,10 @@ async def send_trials(
             finally:  # also after Ctrl-C
                 ended = replace(thread, ended=clock.now().wall)
                 await _send(
-                    sender, clock, notifier, message_of(ended, Event.RESOLVED, notifier.name, policy.fleet)
+                    sender,
+                    clock,
+                    notifier,
+                    message_of(ended, MessageEvent.RESOLVED, notifier.name, policy.fleet),
                 )
             result["resolved"] = True
         except TargetError as error:

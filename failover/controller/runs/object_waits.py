@@ -17,7 +17,7 @@ POLL_S = 0.5
 SETTLE_S = 5.0
 """How long a controller gets to react to a change, where its status does not tell whether it has."""
 READS_AT_ONCE = 8
-Readings = dict[ObjectRef, Readiness]
+ReadinessByObject = dict[ObjectRef, Readiness]
 
 
 class ObjectWaits:
@@ -26,7 +26,9 @@ class ObjectWaits:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._readings: dict[tuple[RunId, StepId], asyncio.Task[Readiness]] = {}
-        self._rounds: dict[tuple[RunId, StepId, ClusterName], tuple[asyncio.Task[Readings], Readings]] = {}
+        self._rounds: dict[
+            tuple[RunId, StepId, ClusterName], tuple[asyncio.Task[ReadinessByObject], ReadinessByObject]
+        ] = {}
         """For steps that wait for many objects: the reading under way in each cluster, and the last one."""
 
     def check(self, run: Run, step: WaitObjectStep) -> StepDone | StepFailed | None:
@@ -70,10 +72,12 @@ class ObjectWaits:
         self._readings.clear()
         self._rounds.clear()
 
-    async def _read_all(self, cluster: ClusterName, refs: list[ObjectRef], *, pause: bool) -> Readings:
+    async def _read_all(
+        self, cluster: ClusterName, refs: list[ObjectRef], *, pause: bool
+    ) -> ReadinessByObject:
         """Many objects are read less often."""
         await self._context.ports.clock.sleep(max(POLL_S, len(refs) / 50) if pause else 0.0)
-        found: Readings = {}
+        found: ReadinessByObject = {}
         for start in range(0, len(refs), READS_AT_ONCE):
             some = refs[start : start + READS_AT_ONCE]
             answers = await asyncio.gather(*(self._read(cluster, ref, pause_s=0.0) for ref in some))

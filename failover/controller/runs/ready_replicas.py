@@ -36,7 +36,7 @@ BACK_OFF_MAX_S, PAUSE_MAX_S = 2.0, 60.0
 """The longest pause by our own back-off, and the longest that a cluster may ask for: a removal waits for two minutes at most."""
 
 
-class Reading(NamedTuple):
+class WorkloadReading(NamedTuple):
     """Workloads of one cluster as of `asked_mono`; or the error, and until when the cluster is not asked again."""
 
     asked_mono: float
@@ -51,7 +51,7 @@ class Reading(NamedTuple):
         return self.states[ref].ready if self.states[ref].exists else 0
 
 
-class Question(NamedTuple):
+class WorkloadQuery(NamedTuple):
     """What is asked of a cluster at once. Without `refs`: anything."""
 
     cluster: ClusterName
@@ -65,7 +65,7 @@ class ReadinessReader:
         self._context = context
         self._retries = Retries(most_s=BACK_OFF_MAX_S)
         self._seen: dict[tuple[ClusterName, WorkloadRef], tuple[float, WorkloadState]] = {}
-        self._failed: dict[Question, Reading] = {}
+        self._failed: dict[WorkloadQuery, WorkloadReading] = {}
 
     async def read(
         self,
@@ -75,17 +75,17 @@ class ReadinessReader:
         *,
         max_age_s: float = 0.0,
         within_s: float = ANSWER_MAX_S,
-    ) -> Reading:
+    ) -> WorkloadReading:
         """Workloads as they are now, or were at most `max_age_s` ago. `within_s`: how long to wait for the answer."""
         now = self._now()
         self._failed = {question: found for question, found in self._failed.items() if now < found.until_mono}
-        for question in (Question(cluster), Question(cluster, frozenset(refs))):
+        for question in (WorkloadQuery(cluster), WorkloadQuery(cluster, frozenset(refs))):
             if question in self._failed:
                 return self._failed[question]
         seen = [self._seen.get((cluster, ref), (float("-inf"), None)) for ref in refs]
         asked = min((at for at, _ in seen), default=now)
         if now - asked < max_age_s:
-            return Reading(asked, {state.ref: state for _, state in seen if state is not None})
+            return WorkloadReading(asked, {state.ref: state for _, state in seen if state is not None})
         return await self._ask(run, cluster, refs, within_s)
 
     async def has_pods(self, run: Run, cluster: ClusterName, ref: WorkloadRef) -> bool | None:
@@ -155,7 +155,7 @@ class ReadinessReader:
         run: Run,
         wanted: Mapping[tuple[ClusterName, str], Sequence[WorkloadRef]],
         possible_since: datetime,
-    ) -> list[Reading]:
+    ) -> list[WorkloadReading]:
         age_s = min(SHARED_S, (self._context.now().wall - possible_since).total_seconds())
         return await asyncio.gather(
             *(self._read_serving(run, cluster, refs, age_s) for (cluster, _), refs in wanted.items())
@@ -163,7 +163,7 @@ class ReadinessReader:
 
     async def _read_serving(
         self, run: Run, cluster: ClusterName, refs: Sequence[WorkloadRef], max_age_s: float
-    ) -> Reading:
+    ) -> WorkloadReading:
         """A reading of a cluster that clients may be left with; an error for one that does not serve or is another one."""
         ports, verdict = self._context.ports, self._context.judgement.of_cluster(cluster)
         error = ""
@@ -174,7 +174,7 @@ class ReadinessReader:
         elif cluster not in ports.clusters:
             error = ports.closed.get(cluster, "it is not open")
         if error:
-            return Reading(self._now(), {}, error)
+            return WorkloadReading(self._now(), {}, error)
         return await self.read(run, cluster, refs, max_age_s=max_age_s, within_s=VALID_S)
 
     def _now(self) -> float:
@@ -182,8 +182,8 @@ class ReadinessReader:
 
     async def _ask(
         self, run: Run, cluster: ClusterName, refs: Sequence[WorkloadRef], within_s: float
-    ) -> Reading:
-        asked, whole = self._now(), Question(cluster)
+    ) -> WorkloadReading:
+        asked, whole = self._now(), WorkloadQuery(cluster)
         error: TargetError
         try:
             async with asyncio.timeout(within_s):
@@ -192,16 +192,18 @@ class ReadinessReader:
         except TimeoutError:
             question, error = whole, Unavailable(f"no answer within {within_s:g} s", target=cluster)
         except TargetError as failed:
-            question = whole if isinstance(failed, Throttled) else Question(cluster, frozenset(refs))
+            question = whole if isinstance(failed, Throttled) else WorkloadQuery(cluster, frozenset(refs))
             error = failed
         else:
             self._retries.reset(whole)
-            self._retries.reset(Question(cluster, frozenset(refs)))
+            self._retries.reset(WorkloadQuery(cluster, frozenset(refs)))
             self._context.observed.note_workloads(cluster, states)
             self._seen.update({(cluster, state.ref): (asked, state) for state in states})
-            return Reading(asked, {state.ref: state for state in states})
+            return WorkloadReading(asked, {state.ref: state for state in states})
         self._context.emit_event("target.trouble", f"{cluster}: {error}", target=cluster, run=run.id)
         pause_s = min(self._retries.wait_s(question, error), PAUSE_MAX_S)
-        found = Reading(asked, {}, str(error) or type(error).__name__, until_mono=self._now() + pause_s)
+        found = WorkloadReading(
+            asked, {}, str(error) or type(error).__name__, until_mono=self._now() + pause_s
+        )
         self._failed[question] = found
         return found

@@ -4,7 +4,7 @@ import asyncio
 from functools import partial
 
 from failover.controller.state.context import Context
-from failover.execution.runs.resolver_checks import Question, due_questions
+from failover.execution.runs.resolver_checks import ResolverQuery, due_questions
 from failover.model.errors import StoreError
 from failover.model.ids import RunId, StepId
 from failover.model.journal import ResolversAsked
@@ -42,7 +42,7 @@ class ResolverWatch:
         await cancel_and_wait(*self._asking.values())
         self._asking.clear()
 
-    async def _ask(self, question: Question) -> None:
+    async def _ask(self, question: ResolverQuery) -> None:
         context = self._context
         zone = context.ports.zones.get(question.zone)
         if zone is None:
@@ -59,7 +59,7 @@ class ResolverWatch:
         if not fine:
             self._tell(question, answers)
 
-    def _tell(self, question: Question, answers: tuple[ServerAnswer, ...]) -> None:
+    def _tell(self, question: ResolverQuery, answers: tuple[ServerAnswer, ...]) -> None:
         wrong = [f"{item.server}: {item.detail or 'no answer'}" for item in answers if not item.matches]
         sentence = f"zone {question.zone}: some resolvers still give the old answer after its TTL: {'; '.join(wrong)}"
         self._context.emit_event("dns.resolver", sentence, run=question.run)

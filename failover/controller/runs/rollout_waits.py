@@ -14,7 +14,7 @@ from failover.model.reasons import Refusal
 from failover.model.steps import WaitReadyStep
 from failover.model.text import some
 
-Seen = Mapping[tuple[ClusterName, ObjectRef], Readiness]
+SeenReadiness = Mapping[tuple[ClusterName, ObjectRef], Readiness]
 UNREAD = Readiness(progress=Progress.PENDING, detail="it could not be read")
 LOST_S = 3.0
 """How long an object must be failed, paused or gone before the wait ends: a status lags behind the change that mends it."""
@@ -61,7 +61,7 @@ class RolloutWaits:
             yield place, latest or UNREAD
 
     def _ended(
-        self, run: Run, step: WaitReadyStep, course: _Course, seen: Seen
+        self, run: Run, step: WaitReadyStep, course: _Course, seen: SeenReadiness
     ) -> StepDone | StepFailed | None:
         now = self._context.now().mono
         open_ = {place: found for place, found in seen.items() if found.holds_up}
@@ -93,7 +93,7 @@ class RolloutWaits:
             return None
         return _failed(step, f"{_first(open_) if open_ else unserved} after {waited:.0f} s")
 
-    def _unserved(self, step: WaitReadyStep, seen: Seen) -> str:
+    def _unserved(self, step: WaitReadyStep, seen: SeenReadiness) -> str:
         """During a soak: the verdict by which clients are not served where the version runs; "" if there is none."""
         with_replicas = {cluster for cluster, _, _ in step.targets}
         with_pods = with_replicas | {cluster for cluster, ref in seen if ref.kind == "DaemonSet"}
@@ -115,7 +115,7 @@ def trouble(cluster: ClusterName, ref: ObjectRef, found: Readiness) -> str:
     return f"{ref} in {cluster} {words}: {found.detail}"
 
 
-def _first(seen: Seen) -> str:
+def _first(seen: SeenReadiness) -> str:
     ((cluster, ref), found), *others = seen.items()
     return trouble(cluster, ref, found) + (f" (and {len(others)} more)" if others else "")
 
@@ -127,7 +127,7 @@ def _failed(step: WaitReadyStep, sentence: str) -> StepFailed:
     return StepFailed(step=step.id, refusal=Refusal(code="not-ready", sentence=sentence))
 
 
-def _note(step: WaitReadyStep, seen: Seen) -> str:
+def _note(step: WaitReadyStep, seen: SeenReadiness) -> str:
     """Claims that a version has served only where pods were seen to run it."""
     where = some(step.clusters)
     old = [f"{ref} ({found.detail})" for (_, ref), found in seen.items() if found.keeps_old_pods]

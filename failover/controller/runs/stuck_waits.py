@@ -12,7 +12,7 @@ from failover.model.steps import WaitReadyStep
 from failover.planner.stuck import quoted, replicas_in, stuck_by_inventory
 
 RETURN_GRACE_S = 30.0
-Row = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]
+StuckRow = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]
 
 
 def cannot_end(context: Context, run: Run, step: WaitReadyStep) -> Refusal | None:
@@ -44,7 +44,7 @@ def _any_waits(context: Context, step: WaitReadyStep) -> bool:
     return False
 
 
-def _stuck(context: Context, step: WaitReadyStep) -> list[Row]:
+def _stuck(context: Context, step: WaitReadyStep) -> list[StuckRow]:
     """Replicas that the step waits for, and that are stuck."""
     policy, inventories = context.policy, context.observed.inventories
     planned = [
@@ -53,7 +53,7 @@ def _stuck(context: Context, step: WaitReadyStep) -> list[Row]:
         if application.name == step.application
         for workload in application.workloads
     ]
-    rows: list[Row] = []
+    rows: list[StuckRow] = []
     for application, workload in planned:
         found = stuck_by_inventory(policy, inventories, context.now().mono, application, workload)
         for cluster, ref, count in step.targets if found else ():

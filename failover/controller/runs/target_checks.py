@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from failover.controller.state.checks import NO_CHECK, worst_of
 from failover.controller.state.context import Context
 from failover.execution.guards.check_rules import DueCheck, Writer, checks_before, failing_check, ways_on
-from failover.model.checks import Finding, Service
+from failover.model.checks import CheckFinding, ServiceState
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.journal import Run, StepFailed
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult
@@ -90,16 +90,16 @@ class TargetChecks:
         failing = {
             name: found.sentence
             for name, found in (await self._check(application, ready)).items()
-            if found.state is Service.FAILING and (due.writer is not Writer.TO_MOVE or found.at_ingress)
+            if found.state is ServiceState.FAILING and (due.writer is not Writer.TO_MOVE or found.at_ingress)
         }
         if not failing:
             return None
         unserved = [
             name
             for name, found in (await self._check(application, sorted(due.moved.losing))).items()
-            if found.state is Service.FAILING
+            if found.state is ServiceState.FAILING
             or (
-                found.state is not Service.SERVING
+                found.state is not ServiceState.SERVING
                 and (due.writer is Writer.MOVED or self._serves_nobody(application, name))
             )
         ]
@@ -108,7 +108,7 @@ class TargetChecks:
 
     async def _check(
         self, application: Application, clusters: Iterable[ClusterName]
-    ) -> dict[ClusterName, Finding]:
+    ) -> dict[ClusterName, CheckFinding]:
         names = list(clusters)
         found = await asyncio.gather(*(check_now(self._context, application.name, name) for name in names))
         return dict(zip(names, found, strict=True))
@@ -124,7 +124,7 @@ class TargetChecks:
         )
 
 
-async def check_now(context: Context, application: ApplicationName, cluster: ClusterName) -> Finding:
+async def check_now(context: Context, application: ApplicationName, cluster: ClusterName) -> CheckFinding:
     """Checks an application in one cluster from the controller, at once: a run does so before it sends clients there.
 
     Sends the application's probe or its inferred check once, also to a cluster that is not in DNS yet.
@@ -134,7 +134,7 @@ async def check_now(context: Context, application: ApplicationName, cluster: Clu
     if any(
         one.inferred
         and result.outcome is not Outcome.LOCAL
-        and checks.judge_own(one, result).state is Service.UNVERIFIED
+        and checks.judge_own(one, result).state is ServiceState.UNVERIFIED
         for one, result in asked
     ):
         # A 404 fails only while another cluster passes, and a command without a controller has heard no vantage.
@@ -147,9 +147,11 @@ async def check_now(context: Context, application: ApplicationName, cluster: Clu
     # One request that passes does not disprove the vantages, who may see a third of theirs fail.
     seen = checks.finding(application, cluster)
     found = worst_of(
-        [*own, seen] if seen.partial and not any(one.state is Service.FAILING for one in own) else own
+        [*own, seen] if seen.partial and not any(one.state is ServiceState.FAILING for one in own) else own
     )
-    return found or Finding(state=Service.UNVERIFIED, sentence=checks.duty(application).unchecked or NO_CHECK)
+    return found or CheckFinding(
+        state=ServiceState.UNVERIFIED, sentence=checks.duty(application).unchecked or NO_CHECK
+    )
 
 
 async def _send(

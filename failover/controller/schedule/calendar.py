@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from failover.controller.schedule.drill_times import drill_of, schedules_of, unplayed
-from failover.controller.schedule.jobs import Command, JobRefused, live_problems, run_job
+from failover.controller.schedule.jobs import Execute, JobRefused, live_problems, run_job
 from failover.controller.schedule.schedule_history import ScheduleHistory
 from failover.controller.schedule.time_windows import Windows
 from failover.controller.state.context import Context
@@ -58,7 +58,7 @@ class Calendar:
     def __init__(
         self,
         context: Context,
-        command: Command,
+        command: Execute,
         status: Callable[[], document.Status],
         *,
         validate: Callable[[], Awaitable[str]] | None = None,
@@ -287,11 +287,11 @@ class Calendar:
 
     # -- status --------------------------------------------------------------------------------------------------------
 
-    def rows(self) -> list[document.Schedule]:
+    def rows(self) -> list[document.ScheduleRow]:
         """The rows for `status`. Any result but `done` reads as unknown."""
         return [*(self._row(schedule) for schedule in self._context.policy.schedules), *self._windows.rows()]
 
-    def _row(self, schedule: Schedule) -> document.Schedule:
+    def _row(self, schedule: Schedule) -> document.ScheduleRow:
         last = self._last.get(schedule.name)
         due = self._jobs[schedule.name].due if schedule.name in self._jobs else None
         result = None if last is None else "done" if last.result == "done" else f"unknown ({last.result})"

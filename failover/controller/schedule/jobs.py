@@ -18,7 +18,7 @@ from failover.model.errors import FailoverError
 from failover.model.schedule import JobKind, Schedule
 from failover.status.document import Status
 
-Command = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
+Execute = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
 
 
 class JobRefused(FailoverError):
@@ -42,7 +42,7 @@ async def live_problems(context: Context, status: Callable[[], Status]) -> str:
 
 
 async def run_job(
-    context: Context, schedule: Schedule, command: Command, validate: Callable[[], Awaitable[str]]
+    context: Context, schedule: Schedule, command: Execute, validate: Callable[[], Awaitable[str]]
 ) -> str:
     """Run one job and return a sentence about its result. Raises JobRefused, Refused, and the adapters' errors."""
     if not context.leadership.acting(context.now()):

@@ -16,7 +16,7 @@ CALENDAR_KEY = "calendar"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Promise:
+class ScheduledTimes:
     """The times of one schedule, and since when they are in force."""
 
     schedule: str
@@ -32,7 +32,7 @@ class Promise:
 class SavedSchedule:
     """The form in which the store keeps them."""
 
-    promises: tuple[Promise, ...] = ()
+    promises: tuple[ScheduledTimes, ...] = ()
 
 
 class ScheduleHistory:
@@ -41,8 +41,8 @@ class ScheduleHistory:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._version = 0
-        self._promises: dict[str, Promise] = {}
-        self._saved: dict[str, Promise] | None = None
+        self._promises: dict[str, ScheduledTimes] = {}
+        self._saved: dict[str, ScheduledTimes] | None = None
         self._saving = asyncio.Lock()
 
     async def load(self) -> None:
@@ -63,13 +63,13 @@ class ScheduleHistory:
 
     def make(self, schedules: Iterable[Schedule], now: datetime) -> None:
         """Follow the present schedules. Unchanged ones keep their time."""
-        made: dict[str, Promise] = {}
+        made: dict[str, ScheduledTimes] = {}
         for schedule in schedules:
             former = self._promises.get(schedule.name)
             made[schedule.name] = (
                 former
                 if former is not None and former.is_of(schedule)
-                else Promise(
+                else ScheduledTimes(
                     schedule=schedule.name, cron=schedule.cron, timezone=schedule.timezone, since=now
                 )
             )

@@ -8,7 +8,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from failover.controller.schedule.jobs import Command, JobRefused, require_calm
+from failover.controller.schedule.jobs import Execute, JobRefused, require_calm
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import SCHEDULE_PREFIX
@@ -29,7 +29,7 @@ RETRY_S = 30.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Applied:
+class AppliedWindow:
     """The window that an application was last moved for, or "", and the run that did it, or "" if nothing had to move."""
 
     application: str
@@ -41,16 +41,16 @@ class Applied:
 class SavedWindow:
     """The form in which the store keeps it."""
 
-    applied: tuple[Applied, ...] = ()
+    applied: tuple[AppliedWindow, ...] = ()
 
 
 class Windows:
     """Follows the time windows while this controller leads."""
 
-    def __init__(self, context: Context, command: Command) -> None:
+    def __init__(self, context: Context, command: Execute) -> None:
         self._context, self._command = context, command
         self._version = 0
-        self._applied: dict[str, Applied] | None = None
+        self._applied: dict[str, AppliedWindow] | None = None
         self._checked = float("-inf")
         self._waiting: dict[str, str] = {}
         self._tried: dict[str, float] = {}
@@ -91,7 +91,7 @@ class Windows:
 
     def _is_due(self, application: Application) -> bool:
         applied = (self._applied or {}).get(
-            application.name, Applied(application=application.name, window="")
+            application.name, AppliedWindow(application=application.name, window="")
         )
         if not application.windows and not applied.window:
             return False
@@ -101,7 +101,7 @@ class Windows:
         window = active(application, self._context.now().wall)
         return window.name if window is not None else ""
 
-    def _undone(self, applied: Applied) -> bool:
+    def _undone(self, applied: AppliedWindow) -> bool:
         """Whether the run of a window was aborted or failed, so that it must be tried again."""
         run = self._context.runs.get(RunId(applied.run))
         if run is None or not run.state.final:
@@ -130,7 +130,7 @@ class Windows:
             )
             return
         self._waiting.pop(application.name, None)
-        await self._keep(Applied(application=application.name, window=name, run=run))
+        await self._keep(AppliedWindow(application=application.name, window=name, run=run))
         sentence = f"{what}: " + (
             f"run {run} moves the replicas" if run else "all replicas already are where they belong"
         )
@@ -155,7 +155,7 @@ class Windows:
         kept: SavedWindow = from_newer(SavedWindow, json.loads(found[1])) if found else SavedWindow()
         self._applied = {item.application: item for item in kept.applied}
 
-    async def _keep(self, applied: Applied) -> None:
+    async def _keep(self, applied: AppliedWindow) -> None:
         known = {**(self._applied or {}), applied.application: applied}
         text = canonical_json(SavedWindow(applied=tuple(known[name] for name in sorted(known))))
         try:
@@ -169,7 +169,7 @@ class Windows:
 
     # -- telling -------------------------------------------------------------------------------------------------------
 
-    def rows(self) -> list[document.Schedule]:
+    def rows(self) -> list[document.ScheduleRow]:
         """One row for each window in `status`."""
         return [
             self._row(application, window.name, window.cron, window.timezone)
@@ -177,7 +177,7 @@ class Windows:
             for window in application.windows
         ]
 
-    def _row(self, application: Application, name: str, cron: str, timezone: str) -> document.Schedule:
+    def _row(self, application: Application, name: str, cron: str, timezone: str) -> document.ScheduleRow:
         holds = self._holding(application) == name
         applied = (self._applied or {}).get(application.name)
         done = applied is not None and applied.window == name

@@ -14,7 +14,7 @@ from failover.kube.scaled_objects import limits_in
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef
-from failover.model.resting import Place, RestingRecord, RestingRecords
+from failover.model.resting import RestingRecord, RestingRecords, WorkloadAt
 
 AUTOSCALERS = (("autoscaling", "HorizontalPodAutoscaler"), (keda.GROUP, keda.KIND))
 
@@ -35,7 +35,7 @@ def _raised_to(record: RestingRecord) -> int:
 
 def deployed_limits(
     records: RestingRecords, releases: Releases, ledger: ObjectLedger
-) -> Mapping[Place, tuple[int, int]]:
+) -> Mapping[WorkloadAt, tuple[int, int]]:
     """(minReplicas, maxReplicas) by the manifest of each autoscaler that was deployed after a failover had added replicas."""
     if not (deployed := releases.deployed):
         return {}

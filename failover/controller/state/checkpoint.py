@@ -29,7 +29,7 @@ FORMAT = "checkpoint 1"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Checkpoint:
+class SavedJournal:
     """A frozen copy of the state. Runs and ledgers are stored apart, so that no single piece takes long to convert."""
 
     head: int
@@ -49,13 +49,13 @@ class Checkpoint:
     unanswered: tuple[Intent, ...]
 
 
-Ledger = tuple[ClusterName, tuple[OwnedObject, ...]]
-Frozen = tuple[Checkpoint, list[Run], list[Ledger]]
+ClusterLedger = tuple[ClusterName, tuple[OwnedObject, ...]]
+Frozen = tuple[SavedJournal, list[Run], list[ClusterLedger]]
 
 
 def frozen(state: JournalState) -> Frozen:
     """Quick. The state may then change while `text_of` works."""
-    rest = Checkpoint(
+    rest = SavedJournal(
         head=state.head,
         hash=state.hash,
         origin=state.origin,
@@ -112,9 +112,9 @@ def state_in(text: str) -> JournalState | None:
             return None
         items = map(json.loads, _lines(text))
         next(items)
-        rest: Checkpoint = from_plain(Checkpoint, next(items))
+        rest: SavedJournal = from_plain(SavedJournal, next(items))
         runs: list[Run] = [from_plain(Run, next(items)) for _ in range(count)]
-        ledgers: list[Ledger] = [from_plain(Ledger, item) for item in items]
+        ledgers: list[ClusterLedger] = [from_plain(ClusterLedger, item) for item in items]
     except (ValueError, TypeError, StopIteration):
         return None
     records: dict[WorkloadRef, dict[ClusterName, RestingRecord]] = {}

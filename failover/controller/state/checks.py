@@ -7,23 +7,23 @@ from typing import NamedTuple
 from failover.health.checks.chance import VANTAGES_MIN
 from failover.health.checks.meaning import STRENGTH, meaning_of, passed_with
 from failover.health.checks.series import LASTING_S, CheckSeries
-from failover.model.checks import BY_HTTPS, Answer, Certificate, Finding, Service
+from failover.model.checks import BY_HTTPS, Answer, Certificate, CheckFinding, ServiceState
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeKind, ProbeResult, Signal
 from failover.model.policy import Policy
-from failover.probes.check_definitions import Duties, Duty
+from failover.probes.check_definitions import CheckScope, CheckScopes
 
 NO_CLUSTER = ClusterName("")
 """Where a request by name arrives if its address is no cluster's, as behind a proxy."""
 LATE_S = 5.0
-NOT_READ_YET = Duty(unchecked="its workloads have not been read yet")
+NOT_READ_YET = CheckScope(unchecked="its workloads have not been read yet")
 NO_CHECK = "no check can be inferred from the cluster's probe and endpoint"
-WORST_FIRST = (Service.FAILING, Service.UNVERIFIED, Service.SERVING)
-Result = Observation | ProbeResult
+WORST_FIRST = (ServiceState.FAILING, ServiceState.UNVERIFIED, ServiceState.SERVING)
+CheckResult = Observation | ProbeResult
 Places = Mapping[tuple[ApplicationName, ClusterName], str]
 
 
-class Key(NamedTuple):
+class CheckKey(NamedTuple):
     """One series of an application. `host` is "" for the application's own probe."""
 
     host: str
@@ -45,17 +45,17 @@ class _OfApplication:
     unless the check has got another answer since. `led_to`: by host and vantage, where the latest DNS answer led.
     """
 
-    duty: Duty = NOT_READ_YET
+    duty: CheckScope = NOT_READ_YET
     has_probe: bool = False
-    definitions: dict[Key, ProbeDefinition] = field(default_factory=dict)
-    at_cluster: dict[ClusterName, list[Key]] = field(default_factory=dict)
-    series: dict[Key, CheckSeries] = field(default_factory=dict)
+    definitions: dict[CheckKey, ProbeDefinition] = field(default_factory=dict)
+    at_cluster: dict[ClusterName, list[CheckKey]] = field(default_factory=dict)
+    series: dict[CheckKey, CheckSeries] = field(default_factory=dict)
     passed: dict[tuple[str, ClusterName], Certificate] = field(default_factory=dict)
     passes: dict[tuple[str, ClusterName], tuple[float, Certificate]] = field(default_factory=dict)
     led_to: dict[tuple[str, str], _DNSAnswer] = field(default_factory=dict)
     uncovered: dict[tuple[str, ClusterName], tuple[float, str]] = field(default_factory=dict)
 
-    def definition(self, key: Key) -> ProbeDefinition | None:
+    def definition(self, key: CheckKey) -> ProbeDefinition | None:
         return self.definitions.get(key._replace(cluster=NO_CLUSTER) if key.by_name else key)
 
 
@@ -70,7 +70,7 @@ class Checks:
         self._vantages = VANTAGES_MIN
         self.changes = 0
 
-    def follow(self, policy: Policy, duties: Duties, definitions: Iterable[ProbeDefinition]) -> None:
+    def follow(self, policy: Policy, duties: CheckScopes, definitions: Iterable[ProbeDefinition]) -> None:
         """Takes on the requests that vantages send now. An application with `check: false` forgets its earlier passes."""
         self._vantages = max(1, min(VANTAGES_MIN, len(policy.fleet.vantages)))
         before, self._applications = self._applications, {}
@@ -84,7 +84,7 @@ class Checks:
             known = self._applications.get(one.subject.application) if one.subject.application else None
             if known is not None and not known.duty.unchecked and (one.inferred or known.has_probe):
                 host = "" if one.signal is Signal.DATA_PLANE else one.host
-                known.definitions[key := Key(host, one.subject.cluster, one.by_name is not None)] = one
+                known.definitions[key := CheckKey(host, one.subject.cluster, one.by_name is not None)] = one
                 if not (key.by_name or one.certificate_only):
                     known.at_cluster.setdefault(key.cluster, []).append(key)
         for known in self._applications.values():
@@ -109,7 +109,7 @@ class Checks:
         """
         name, by_name = observation.subject.application, observation.signal is Signal.BY_NAME
         known = self._applications.get(name) if name else None
-        key = Key(host, observation.reached if by_name else observation.subject.cluster, by_name)
+        key = CheckKey(host, observation.reached if by_name else observation.subject.cluster, by_name)
         if name is None or known is None or (definition := known.definition(key)) is None:
             return None
         if definition.certificate_only:
@@ -150,24 +150,24 @@ class Checks:
         for key in [key for key, one in known.series.items() if one.failing and key.by_name]:
             if key.cluster == cluster and known.series[key].has_passed_since(at_mono - LASTING_S):
                 states = {one and one.finding(at_mono, _fresh_s(asked)).state for one, asked in direct}
-                if states == {Service.SERVING}:
+                if states == {ServiceState.SERVING}:
                     del known.series[key]
                     self.changes += 1
 
-    def judge_own(self, definition: ProbeDefinition, result: ProbeResult) -> Finding:
+    def judge_own(self, definition: ProbeDefinition, result: ProbeResult) -> CheckFinding:
         """Judges one request that the controller has sent itself: serving, failing or unverified."""
         known = self._applications[ApplicationName(definition.subject.application or "")]
-        key = Key(definition.host if definition.inferred else "", definition.subject.cluster)
+        key = CheckKey(definition.host if definition.inferred else "", definition.subject.cluster)
         meaning = self._meaning(known, key, definition, result)
         if meaning:
             _remember(known, key, definition, result, meaning, self._mono())
-            return Finding(state=Service.SERVING, sentence="the check passes")
-        state = Service.UNVERIFIED if meaning is None else Service.FAILING
+            return CheckFinding(state=ServiceState.SERVING, sentence="the check passes")
+        state = ServiceState.UNVERIFIED if meaning is None else ServiceState.FAILING
         at_ingress = result.outcome is Outcome.TLS or "HTTP 404" in result.detail
-        return Finding(state=state, sentence=self._detail(known, key, result), at_ingress=at_ingress)
+        return CheckFinding(state=state, sentence=self._detail(known, key, result), at_ingress=at_ingress)
 
     def _meaning(
-        self, known: _OfApplication, key: Key, definition: ProbeDefinition, result: Result
+        self, known: _OfApplication, key: CheckKey, definition: ProbeDefinition, result: CheckResult
     ) -> bool | None:
         if not definition.inferred:
             # A probe may use a port or path that the public name does not offer.
@@ -186,7 +186,7 @@ class Checks:
         return meaning_of(_answer_of(result), result.certificate, before=before, elsewhere=elsewhere)
 
     def _elsewhere(
-        self, known: _OfApplication, key: Key, definition: ProbeDefinition
+        self, known: _OfApplication, key: CheckKey, definition: ProbeDefinition
     ) -> tuple[str, Certificate | None]:
         """Another cluster in which the check passes now, and how."""
         direct = next(
@@ -202,7 +202,7 @@ class Checks:
         strength, cluster = max(found, default=(None, ""))
         return cluster, None if strength is None else STRENGTH[strength]
 
-    def _detail(self, known: _OfApplication, key: Key, result: Result) -> str:
+    def _detail(self, known: _OfApplication, key: CheckKey, result: CheckResult) -> str:
         """For example `shop.example.com: HTTP 404, while west passes`."""
         detail = result.detail or str(result.outcome)
         if not any(host == key.host and how.covers_name for (host, _), how in known.passed.items()):
@@ -213,7 +213,7 @@ class Checks:
         return f"{asked}: {detail}{f', while {other} passes' if other else ''}"
 
     def _take_certificate(
-        self, name: ApplicationName, key: Key, observation: Observation, at_mono: float
+        self, name: ApplicationName, key: CheckKey, observation: Observation, at_mono: float
     ) -> None:
         uncovered = self._applications[name].uncovered
         if observation.certificate is Certificate.WRONG and observation.outcome is not Outcome.LOCAL:
@@ -224,33 +224,33 @@ class Checks:
 
     # -- findings ------------------------------------------------------------------------------------------------------
 
-    def duty(self, application: ApplicationName) -> Duty:
+    def duty(self, application: ApplicationName) -> CheckScope:
         known = self._applications.get(application)
         return known.duty if known else NOT_READ_YET
 
     def is_inferred(self, application: ApplicationName, host: str) -> bool:
         """Whether the requests for this name are inferred checks."""
         known = self._applications.get(application)
-        asked = known.definition(Key(host, NO_CLUSTER, by_name=True)) if known else None
+        asked = known.definition(CheckKey(host, NO_CLUSTER, by_name=True)) if known else None
         return asked is not None and asked.inferred
 
-    def finding(self, application: ApplicationName, cluster: ClusterName) -> Finding:
+    def finding(self, application: ApplicationName, cluster: ClusterName) -> CheckFinding:
         """The worst finding of the application's checks in a cluster."""
         known, now = self._applications.get(application) or _OfApplication(), self._mono()
         if known.duty.unchecked or cluster not in known.duty.serving:
-            return Finding(
-                state=Service.UNVERIFIED, sentence=known.duty.unchecked or "it is meant to be empty"
+            return CheckFinding(
+                state=ServiceState.UNVERIFIED, sentence=known.duty.unchecked or "it is meant to be empty"
             )
         found = [
             (known.series.get(key) or CheckSeries()).finding(now, _fresh_s(known.definitions[key]))
             for key in known.at_cluster.get(cluster, ())
         ]
         found += [one for at, one in self.failures_by_name(application) if at == cluster]
-        return worst_of(found) or Finding(state=Service.UNVERIFIED, sentence=NO_CHECK)
+        return worst_of(found) or CheckFinding(state=ServiceState.UNVERIFIED, sentence=NO_CHECK)
 
     def failures_by_name(
         self, application: ApplicationName, lost: Collection[str] = ()
-    ) -> Iterator[tuple[ClusterName, Finding]]:
+    ) -> Iterator[tuple[ClusterName, CheckFinding]]:
         """The clusters, or `NO_CLUSTER`, to which resolvers still send requests that fail.
 
         `lost`: clusters that are down. They are taken out of DNS, so an answer with them counts only for its TTL.
@@ -265,13 +265,13 @@ class Checks:
                     if key.cluster in one.clusters
                 ):
                     found = series.finding(now, _fresh_s(definition, len(known.duty.serving)))
-                    yield from [(key.cluster, found)] if found.state is Service.FAILING else ()
+                    yield from [(key.cluster, found)] if found.state is ServiceState.FAILING else ()
 
-    def of_application(self, application: ApplicationName) -> Service:
+    def of_application(self, application: ApplicationName) -> ServiceState:
         """Over all clusters that should serve it, by the checks alone."""
         found = [self.finding(application, one) for one in self.duty(application).serving]
         worst = worst_of([*found, *(one for _, one in self.failures_by_name(application))])
-        return worst.state if worst else Service.UNVERIFIED
+        return worst.state if worst else ServiceState.UNVERIFIED
 
     def failing(self) -> Places:
         """Where the check fails now, with the reason."""
@@ -279,7 +279,7 @@ class Checks:
             (name, cluster): found.sentence
             for name in sorted(self._troubled)
             for cluster in sorted(self.duty(name).serving)
-            if (found := self.finding(name, cluster)).state is Service.FAILING
+            if (found := self.finding(name, cluster)).state is ServiceState.FAILING
         }
 
     def uncovered(self) -> Places:
@@ -291,7 +291,7 @@ class Checks:
                 host for (host, at), how in known.passed.items() if at != NO_CLUSTER and how.covers_name
             }
             for (host, cluster), (at_mono, sentence) in known.uncovered.items():
-                asked = known.definitions.get(Key(host, cluster))
+                asked = known.definitions.get(CheckKey(host, cluster))
                 if host in secured and asked and asked.certificate_only and now - at_mono <= _fresh_s(asked):
                     found[name, cluster] = sentence
         return found
@@ -311,11 +311,11 @@ class Checks:
                 known.passed.setdefault((host, ClusterName(cluster)), Certificate(how))
 
 
-def worst_of(findings: Iterable[Finding]) -> Finding | None:
+def worst_of(findings: Iterable[CheckFinding]) -> CheckFinding | None:
     return min(findings, key=lambda one: (WORST_FIRST.index(one.state), not one.lasting), default=None)
 
 
-def _counts(known: _OfApplication, key: Key) -> bool:
+def _counts(known: _OfApplication, key: CheckKey) -> bool:
     """A request by name counts wherever it arrives. A probe does not count in a cluster that is meant to be empty."""
     serving = known.duty.serving
     return known.definition(key) is not None and (bool(serving) if key.by_name else key.cluster in serving)
@@ -326,7 +326,7 @@ def _fresh_s(definition: ProbeDefinition, addresses: int = 1) -> float:
     return (1.5 + max(1, addresses)) * definition.interval_s + definition.timeout_s + LATE_S
 
 
-def _answer_of(result: Result) -> Answer:
+def _answer_of(result: CheckResult) -> Answer:
     """A vantage of an earlier release reports only an outcome."""
     by_outcome = {
         Outcome.OK: Answer.PASSED,
@@ -338,9 +338,9 @@ def _answer_of(result: Result) -> Answer:
 
 def _remember(
     known: _OfApplication,
-    key: Key,
+    key: CheckKey,
     definition: ProbeDefinition,
-    result: Result,
+    result: CheckResult,
     meaning: bool | None,
     at_mono: float,
 ) -> None:

@@ -35,7 +35,7 @@ NOT_ASKED = "it has not answered since this controller started"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Kept:
+class SavedDatabases:
     """The store's document: the last answers and times, without the samples. `mono`: the writer's monotonic second at `at`."""
 
     at: datetime
@@ -192,11 +192,11 @@ class DatabaseWatch:
             for one in self._policy().databases
             if (seen := self._of(one)).members
         )
-        return canonical_json(Kept(at=now.wall, mono=now.mono, databases=rows)) if rows else ""
+        return canonical_json(SavedDatabases(at=now.wall, mono=now.mono, databases=rows)) if rows else ""
 
     def restore(self, text: str, now: Now) -> None:
         """A time that was true stays true. The answers count as failed, so nothing is decided by them."""
-        kept: Kept = from_newer(Kept, json.loads(text))
+        kept: SavedDatabases = from_newer(SavedDatabases, json.loads(text))
         by_s = now.mono - max(0.0, (now.wall - kept.at).total_seconds()) - kept.mono
 
         def shifted(mono: float | None) -> float | None:

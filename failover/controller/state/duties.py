@@ -9,12 +9,12 @@ from failover.controller.status.published import published_clusters
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application
-from failover.probes.check_definitions import Duty
+from failover.probes.check_definitions import CheckScope
 
 KNATIVE_SERVICE = ("serving.knative.dev", "Service")
 
 
-def duties_of(context: Context) -> dict[ApplicationName, Duty]:
+def duties_of(context: Context) -> dict[ApplicationName, CheckScope]:
     published = published_clusters(context.policy, context.history.written, context.observed.zones)
     knative = {
         release.application
@@ -30,7 +30,7 @@ def duties_of(context: Context) -> dict[ApplicationName, Duty]:
 
 def _duty(
     context: Context, application: Application, published: Collection[ClusterName], *, knative: bool
-) -> Duty:
+) -> CheckScope:
     """A cluster should serve if DNS sends clients there, or if it has ready replicas, as a warm standby has.
 
     An application beside a database is expected to fail away from the writer's region, so only DNS counts for it.
@@ -56,18 +56,18 @@ def _duty(
         published = ()  # a cluster whose first replicas are starting is not expected to answer yet
     serving = frozenset({*published, *warm} if wants else ())
     if not application.checked:
-        return Duty(serving=serving, unchecked="its policy says `check: false`")
+        return CheckScope(serving=serving, unchecked="its policy says `check: false`")
     if application.data_probe is not None:
-        return Duty(serving=serving)
+        return CheckScope(serving=serving)
     if not application.dns:
-        return Duty(serving=serving, unchecked="it has neither a DNS name nor a `probe`")
+        return CheckScope(serving=serving, unchecked="it has neither a DNS name nor a `probe`")
     if knative or any(
         one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
     ):
-        return Duty(serving=serving, unchecked="it scales to zero, and a check would keep it awake")
+        return CheckScope(serving=serving, unchecked="it scales to zero, and a check would keep it awake")
     if application.workloads and not every:
-        return Duty(serving=serving, unchecked="its workloads have not been read yet")
-    return Duty(serving=serving)
+        return CheckScope(serving=serving, unchecked="its workloads have not been read yet")
+    return CheckScope(serving=serving)
 
 
 def _states(context: Context, application: Application, cluster: ClusterName) -> list[WorkloadState]:

@@ -27,7 +27,7 @@ from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.objects import ObjectRef
 from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
-from failover.model.ports import Followable, Proofs
+from failover.model.ports import Followable, InventoryFreshness
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
 from failover.probes.cluster_state import nodes_result, result_of, workloads_result
 from failover.supervision import start_task
@@ -169,7 +169,7 @@ class ObservedFleet:
             task.cancel()
         self._tasks.clear()
 
-    def _follow(self, policy: Policy, name: ClusterName) -> Proofs | None:
+    def _follow(self, policy: Policy, name: ClusterName) -> InventoryFreshness | None:
         """None if every reading has to be a new one."""
         cluster, timing = self._ports.clusters[name], policy.fleet.timing
         if (
@@ -181,7 +181,9 @@ class ObservedFleet:
             workloads_at(policy, name), timing.inventory_interval_s, self.on_lost_changes, self.on_defect
         )
 
-    async def _watch_cluster(self, policy: Policy, name: ClusterName, proofs: Proofs | None) -> None:
+    async def _watch_cluster(
+        self, policy: Policy, name: ClusterName, proofs: InventoryFreshness | None
+    ) -> None:
         interval = policy.fleet.timing.inventory_interval_s
         # Spread the first readings of a large fleet: a hundred lists of pods at once would fill the memory.
         spread = min(interval, max(min(1.0, interval / 5), 0.05 * len(self._ports.clusters)))

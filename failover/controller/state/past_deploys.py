@@ -19,7 +19,7 @@ class PastDeploy:
     replaced: Mapping[str, tuple[str, ...]]
 
 
-Contents = Mapping[ObjectRef, frozenset[str]]
+PastDigests = Mapping[ObjectRef, frozenset[str]]
 
 
 def after_deploy(
@@ -62,7 +62,7 @@ def sentence_of(deploy: PastDeploy, undone: Sequence[str]) -> str:
     return f"this reverts what {deploy.by} deployed at {deploy.at:%Y-%m-%d %H:%M} UTC, in {', '.join(undone[:NAMED])}{more}"
 
 
-def _contents(release: Release) -> Contents:
+def _contents(release: Release) -> PastDigests:
     """What each object is, in any cluster."""
     found: dict[ObjectRef, set[str]] = {}
     for items in {

@@ -9,10 +9,10 @@ from failover.model.packed_checks import PackedChecks, pack
 from failover.model.policy import Policy
 from failover.model.records import ZoneState
 from failover.probes import build_definitions
-from failover.probes.check_definitions import CheckBuilder, Duties
+from failover.probes.check_definitions import CheckBuilder, CheckScopes
 
 
-class Probes:
+class ActiveProbes:
     """`definitions`: every probe of a cluster that vantages send. `hashes`: of each, by its key.
 
     `checks` and `by_name`: the requests that check applications, at clusters and through DNS. They follow from `duties`.
@@ -26,7 +26,7 @@ class Probes:
         self.by_name: tuple[ProbeDefinition, ...] = ()
         self.checks: tuple[ProbeDefinition, ...] = ()
         self.packed_checks: tuple[PackedChecks, ...] = ()
-        self.duties: Duties = {}
+        self.duties: CheckScopes = {}
         self._bundles: dict[str, str] = {}
         self.hashes: dict[tuple[str, str, str], str] = {}
 
@@ -49,7 +49,7 @@ class Probes:
     def builder(self, policy: Policy) -> CheckBuilder:
         return CheckBuilder(policy=policy, read_ca=self._bundles.__getitem__, members=self.members)
 
-    def define_checks(self, policy: Policy, duties: Duties) -> None:
+    def define_checks(self, policy: Policy, duties: CheckScopes) -> None:
         self.duties = duties
         self.checks, self.by_name = self.builder(policy).build(duties)
         self.packed_checks = pack(self.checks)

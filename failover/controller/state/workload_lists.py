@@ -22,9 +22,9 @@ COMMAND_S, RECENT_S, COMMAND_WORKERS = 10.0, 2.0, 4
 """A command lists for at most `COMMAND_S`, with this many requests at once in each cluster. It skips lists that are recent."""
 NEVER = float("-inf")
 
-Key = tuple[ClusterName, str, str]
+ListKey = tuple[ClusterName, str, str]
 """Cluster, kind and namespace."""
-Groups = dict[Key, list[WorkloadRef]]
+Groups = dict[ListKey, list[WorkloadRef]]
 
 
 class WorkloadLists:
@@ -32,8 +32,8 @@ class WorkloadLists:
 
     def __init__(self, ports: Ports, reads: Callable[[ClusterName], bool]) -> None:
         self._ports, self._reads = ports, reads
-        self._names: dict[Key, frozenset[str]] = {}
-        self._asked_at: dict[Key, float] = {}
+        self._names: dict[ListKey, frozenset[str]] = {}
+        self._asked_at: dict[ListKey, float] = {}
         self._unlisted: tuple[Policy, list[ClusterName], list[Unlisted]] | None = None
 
     async def watch(self, policy: Policy, cluster: ClusterName) -> None:
@@ -47,9 +47,9 @@ class WorkloadLists:
             if self._reads(cluster):
                 await self._list(groups, islice(self._due(groups, EVERY_S), LISTS_PER_ROUND))
 
-    async def refresh(self, policy: Policy, namespaces: Collection[str]) -> list[Key]:
+    async def refresh(self, policy: Policy, namespaces: Collection[str]) -> list[ListKey]:
         """Lists these namespaces now, as far as time allows. Returns the lists that are unknown."""
-        wanted, workers = list[Key](), []
+        wanted, workers = list[ListKey](), []
         for cluster in policy.fleet.region_of:
             groups = {key: refs for key, refs in _groups(policy, cluster).items() if key[2] in namespaces}
             wanted += groups
@@ -69,13 +69,13 @@ class WorkloadLists:
             self._unlisted = (policy, clusters, unlisted_workloads(policy, listings))
         return self._unlisted[2]
 
-    def _due(self, keys: Iterable[Key], age_s: float) -> Iterator[Key]:
+    def _due(self, keys: Iterable[ListKey], age_s: float) -> Iterator[ListKey]:
         """The lists that are at least this old, the oldest first."""
         before = self._ports.clock.now().mono - age_s
         asked = sorted((self._asked_at.get(key, NEVER), key) for key in keys)
         return (key for at, key in asked if at <= before)
 
-    async def _list(self, groups: Groups, keys: Iterator[Key]) -> None:
+    async def _list(self, groups: Groups, keys: Iterator[ListKey]) -> None:
         """Lists one after the other, and stops when the API server is in trouble."""
         for key in keys:
             if (cluster := self._ports.clusters.get(key[0])) is None:
@@ -89,7 +89,7 @@ class WorkloadLists:
             except TargetError:
                 self._keep(key, None)
 
-    def _keep(self, key: Key, names: frozenset[str] | None) -> None:
+    def _keep(self, key: ListKey, names: frozenset[str] | None) -> None:
         """`names`: None if they are unknown."""
         if self._names.get(key) != names:
             self._unlisted = None

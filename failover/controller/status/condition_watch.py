@@ -7,8 +7,8 @@ from failover.controller.status.unserved import has_never_answered
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
-from failover.status.database_rows import Database
-from failover.status.document import Application, Status
+from failover.status.database_rows import DatabaseRow
+from failover.status.document import ApplicationRow, Status
 from failover.status.drill_rows import Drills
 from failover.status.of_space import quotas_of, volumes_of
 from failover.status.service_texts import service_of
@@ -137,7 +137,7 @@ class ConditionWatch:
             )
 
 
-def _of_service(application: Application) -> Iterator[tuple[str, str]]:
+def _of_service(application: ApplicationRow) -> Iterator[tuple[str, str]]:
     name = application["name"]
     yield f"service:{name}/{service_of(application)}", "1"
     for one in application["clusters"]:
@@ -160,7 +160,7 @@ def _of_drills(drills: Drills) -> Iterator[tuple[str, str]]:
                 yield f"rto_predicted:{name}/{one['source']}", str(one["predicted_s"])
 
 
-def _of_database(database: Database) -> Iterator[tuple[str, str]]:
+def _of_database(database: DatabaseRow) -> Iterator[tuple[str, str]]:
     """A member whose role or time is unknown has no such figure."""
     for one in database["members"]:
         name = f"{database['name']}/{one['cluster']}"

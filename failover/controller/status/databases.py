@@ -20,7 +20,7 @@ FENCING_S = 30.0
 """An owed fence that takes longer needs a person."""
 
 
-def database_rows(context: Context) -> list[rows.Database]:
+def database_rows(context: Context) -> list[rows.DatabaseRow]:
     snapshot = replace(context.snapshot(), zones=tuple(context.observed.zones_since_changes().values()))
     at_work = {
         step.application
@@ -41,7 +41,7 @@ def database_rows(context: Context) -> list[rows.Database]:
         database, part, writer = one.database, part_name(one.database.name), one.state.writer
         moving, fencing = part in at_work, _is_being_fenced(context, one)
         found.append(
-            rows.Database(
+            rows.DatabaseRow(
                 name=database.name,
                 driver=database.driver.value,
                 promote=database.promote.value,
@@ -86,7 +86,7 @@ def _is_at_work(step: object, state: StepState, *, committed: bool) -> bool:
     return committed and isinstance(step, ChangeRecordsStep)
 
 
-def _member(found: Situation, cluster: ClusterName) -> rows.Member:
+def _member(found: Situation, cluster: ClusterName) -> rows.MemberRow:
     state, now = found.state, found.now
     member, answers = found.member(cluster), found.member(cluster).answers(found.now)
     role = (
@@ -97,7 +97,7 @@ def _member(found: Situation, cluster: ClusterName) -> rows.Member:
         else MemberRole.UNKNOWN.value
     )
     lag_s = state.lag_s(cluster, now) if cluster != state.writer else None
-    return rows.Member(
+    return rows.MemberRow(
         cluster=cluster,
         role=role,
         deposed=state.record.deposal(cluster) is not None,

@@ -26,7 +26,7 @@ QUICK_S = 0.02
 Compared = Mapping[ApplicationName, tuple[Intended, tuple[Difference, ...]]]
 
 
-class Comparison:
+class DriftRows:
     """Compares the fleet with its intended state, and remembers when each difference was first seen."""
 
     def __init__(self, context: Context) -> None:
@@ -36,7 +36,7 @@ class Comparison:
         self._holds: tuple[object, float] = (None, float("-inf"))
         self._since: dict[tuple[str, str, ApplicationName], Beginning] = {}
 
-    def rows(self) -> tuple[dict[ApplicationName, document.Intended], list[document.Difference]]:
+    def rows(self) -> tuple[dict[ApplicationName, document.IntendedRow], list[document.DifferenceRow]]:
         """The intended state of each application, and all differences."""
         found, now = self._compare(), self._context.now()
         differences = _each_once(*(one for _, some in found.values() for one in some), *self._of_departed)
@@ -45,7 +45,7 @@ class Comparison:
             key: self._since.get(key) or Beginning(now) for key in keys
         }
         return {name: _intended(one) for name, (one, _) in found.items()}, [
-            document.Difference(
+            document.DifferenceRow(
                 code=one.code,
                 subject=one.subject,
                 application=one.application,
@@ -117,14 +117,14 @@ def _each_once(*differences: Difference) -> list[Difference]:
     return list({(one.code, one.subject, one.sentence): one for one in differences}.values())
 
 
-def _intended(found: Intended) -> document.Intended:
+def _intended(found: Intended) -> document.IntendedRow:
     names = [
         document.IntendedName(
             name=absolute_name(name.name), type=name.record_type.value, zone=name.zone, values=sorted(values)
         )
         for name, values in found.names.items()
     ]
-    return document.Intended(
+    return document.IntendedRow(
         clusters=list(found.clusters),
         version=found.version,
         replicas=sum(found.replicas.values()),
@@ -138,23 +138,23 @@ def _intended(found: Intended) -> document.Intended:
     )
 
 
-def _starved(one: Starved) -> document.Starved:
-    return document.Starved(cluster=one.cluster, ready=one.ready, needed=one.needed, stuck=one.stuck)
+def _starved(one: Starved) -> document.StarvedRow:
+    return document.StarvedRow(cluster=one.cluster, ready=one.ready, needed=one.needed, stuck=one.stuck)
 
 
-def unlisted_rows(context: Context) -> list[document.Unlisted]:
+def unlisted_rows(context: Context) -> list[document.UnlistedRow]:
     """The workloads in protected namespaces that no application lists."""
     return [
-        document.Unlisted(application=one.application, workload=str(one.ref), clusters=list(one.clusters))
+        document.UnlistedRow(application=one.application, workload=str(one.ref), clusters=list(one.clusters))
         for one in context.observed.workload_lists.unlisted(context.policy)
     ]
 
 
 def move_rows(
     context: Context, used_again: Collection[tuple[ClusterName, ApplicationName]]
-) -> list[document.Move]:
+) -> list[document.MoveRow]:
     """The open moves, one for each domain, without clusters and applications that have left the policy."""
-    found: dict[str, document.Move] = {}
+    found: dict[str, document.MoveRow] = {}
     clusters, known = context.policy.fleet.region_of, {one.name for one in context.policy.applications}
     for item in context.history.displacements:
         sources, moved = (
@@ -164,7 +164,7 @@ def move_rows(
         if sources and moved:
             domain = str(item.domain)
             before = found.get(domain)
-            found[domain] = document.Move(
+            found[domain] = document.MoveRow(
                 domain=domain,
                 run_kind=item.plan.run_kind.value,
                 clusters=sorted({*sources, *(before["clusters"] if before else ())}),

@@ -11,7 +11,7 @@ from typing import Any
 from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.operator_state import People
-from failover.controller.status.differences import Comparison, move_rows, unlisted_rows
+from failover.controller.status.differences import DriftRows, move_rows, unlisted_rows
 from failover.controller.status.not_returned import not_returned
 from failover.controller.status.placement import placement_of, survives_row
 from failover.controller.status.prepared import preparation_rows, without_prepared
@@ -57,15 +57,15 @@ class Moves:
 
 def build_status(
     context: Context,
-    comparison: Comparison,
+    comparison: DriftRows,
     unserved: Unserved,
     *,
     problems: Iterable[Problem],
     alerts: Iterable[Alert],
     vantages_seen: Mapping[VantageName, float],
     recommendations: Iterable[Plan],
-    jobs: Iterable[rows.Schedule],
-    notifiers: Iterable[rows.Notifier],
+    jobs: Iterable[rows.ScheduleRow],
+    notifiers: Iterable[rows.NotifierRow],
     outlook: rows.Details | None,
 ) -> rows.Status:
     """The whole document. Every list is sorted, and nothing in it is secret."""
@@ -155,7 +155,7 @@ def _leader(context: Context) -> rows.Leader:
     }
 
 
-def _refusal_rows(refusals: Mapping[str, Iterable[Refusal]]) -> list[rows.Refusal]:
+def _refusal_rows(refusals: Mapping[str, Iterable[Refusal]]) -> list[rows.RefusalRow]:
     """`about`: what automation wanted to act on: `REGION`, `REGION/NAMES` of applications or clusters, or `zone/ZONE`."""
     return [to_plain(item) | {"about": about} for about, found in refusals.items() for item in found]
 
@@ -168,7 +168,7 @@ def _cluster(
     people: People,
     moves: Moves,
     now: Now,
-) -> rows.Cluster:
+) -> rows.ClusterRow:
     entry = policy.fleet.cluster(name)
     verdict = judgement.of_cluster(name)
     seen = observed.inventories.get(name)
@@ -317,8 +317,8 @@ def _application(
     moves: Moves,
     published: Collection[ClusterName],
     now: Now,
-) -> rows.Application:
-    clusters: list[rows.Place] = []
+) -> rows.ApplicationRow:
+    clusters: list[rows.PlaceRow] = []
     for name in application.clusters:
         verdict = judgement.of(Subject(cluster=name, application=application.name))
         whole = judgement.of_cluster(name)
@@ -371,7 +371,9 @@ def _states(
     return [state for state in found if state is not None]
 
 
-def _ready_and_needed(name: ApplicationName, clusters: Sequence[rows.Place], moves: Moves) -> tuple[int, int]:
+def _ready_and_needed(
+    name: ApplicationName, clusters: Sequence[rows.PlaceRow], moves: Moves
+) -> tuple[int, int]:
     """(ready replicas in clusters that serve clients, replicas that clients need).
 
     A cluster that a run moved the application away from counts for neither; replicas there are duplicates (I27). During a
@@ -418,7 +420,7 @@ def _fences(application: ApplicationName, observed: ObservedFleet) -> list[dict[
 
 def _vantage(
     entry: VantageEntry, seen: Mapping[VantageName, float], judgement: Judgement, people: People, now: Now
-) -> rows.Vantage:
+) -> rows.VantageRow:
     last = seen.get(entry.name)
     state = "ok"
     if last is None:

@@ -44,7 +44,7 @@ def drills_row(context: Context) -> rows.Drills | None:
     }
 
 
-def _stranded(context: Context) -> Iterator[rows.Played]:
+def _stranded(context: Context) -> Iterator[rows.PlayedDrill]:
     """The drills that ended away from home, and still are."""
     away = {one.run for one in context.history.displacements}
     for record in context.journal.drills.drills:
@@ -61,7 +61,7 @@ def _holds_away(context: Context, record: DrillRecord) -> str:
     return "" if record.began.domain in others else record.began.domain
 
 
-def _played(record: DrillRecord, doing: str = "") -> rows.Played:
+def _played(record: DrillRecord, doing: str = "") -> rows.PlayedDrill:
     began = record.began
     return {
         "id": record.id,
@@ -77,7 +77,7 @@ def _played(record: DrillRecord, doing: str = "") -> rows.Played:
     }
 
 
-def _drill(drill: Drill, history: DrillHistory, now: datetime) -> rows.Drill:
+def _drill(drill: Drill, history: DrillHistory, now: datetime) -> rows.DrillRow:
     ended = [one for one in reversed(history.of(drill.name)) if one.ended is not None]
     unplayed = len(list(takewhile(lambda one: not (one.outcome and one.outcome.played), ended)))
     passed = (one.ended_at for one in ended if one.outcome is DrillOutcome.PASSED)
@@ -111,7 +111,7 @@ def _as_promised(one: Recovery | Lag, promised: Promised) -> Recovery | Lag:
     return replace(one, rto_s=seconds) if isinstance(one, Recovery) else replace(one, rpo_s=seconds)
 
 
-def _promises(promised: Promised, history: DrillHistory) -> Iterator[rows.Promise]:
+def _promises(promised: Promised, history: DrillHistory) -> Iterator[rows.ObjectiveRow]:
     latest: dict[tuple[str, str], dict[str, tuple[str, datetime, Recovery | Lag]]] = {}
     sources: list[tuple[str, str, datetime, tuple[Recovery | Lag, ...]]] = [
         ("drill", one.id, one.began_at, (*one.measured.recoveries, *one.began.lags))

@@ -9,9 +9,9 @@ from failover.status import document
 
 def preparation_rows(
     history: RunHistory, prepared: Spares, world: ObservedFleet
-) -> list[document.Preparation]:
+) -> list[document.PreparationRow]:
     """One row for each domain that something was prepared for last."""
-    rows: dict[str, document.Preparation] = {}
+    rows: dict[str, document.PreparationRow] = {}
     for (cluster, workload), spare in prepared.items():
         domain = str(history.preparations[spare.application][-1].plan.domain)
         row = rows.setdefault(domain, {"domain": domain, "replicas": 0, "ready": 0})

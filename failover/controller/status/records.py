@@ -6,14 +6,16 @@ from failover.controller.state.observed import ObservedFleet
 from failover.model.policy import Application
 from failover.model.resting import Spares
 from failover.model.zones import DNSName
-from failover.status.document import Record
+from failover.status.document import RecordRow
 
 
-def record_row(application: Application, name: DNSName, observed: ObservedFleet, prepared: Spares) -> Record:
+def record_row(
+    application: Application, name: DNSName, observed: ObservedFleet, prepared: Spares
+) -> RecordRow:
     """`shares`: percent of the clients, for a name with weights or members."""
     state = observed.zones.get(name.zone)
     found = state.find(name.name, name.record_type) if state else None
-    row: Record = {
+    row: RecordRow = {
         "name": name.name,
         "type": name.record_type.value,
         "zone": name.zone,

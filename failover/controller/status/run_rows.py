@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
-from failover.execution.runs.outcome import Outcome, outcome_of
+from failover.execution.runs.outcome import RunOutcome, outcome_of
 from failover.execution.runs.step_gate import is_stopping, steps_to_do
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
@@ -15,19 +15,21 @@ from failover.status import document
 if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
     from failover.controller.state.observed import ObservedFleet
 
-Held = Mapping[tuple[RunId, StepId], str]
+BlockedReasons = Mapping[tuple[RunId, StepId], str]
 """The reason why each blocked step may not go yet."""
 
-NOTHING_HELD: Final[Held] = {}
+NOTHING_HELD: Final[BlockedReasons] = {}
 
 
-def run_row(run: Run, world: "ObservedFleet | None" = None, held: Held = NOTHING_HELD) -> document.Run:
+def run_row(
+    run: Run, world: "ObservedFleet | None" = None, held: BlockedReasons = NOTHING_HELD
+) -> document.RunRow:
     """One run's row. An active controller passes `world` and `held`, so that the row says how far a wait is and why a step is
     blocked.
     """
     changing = [step for step in run.plan.steps if is_change(step)]
     done = sum(1 for step in changing if run.steps[step.id].state is StepState.DONE)
-    outcome = outcome_of(run.plan, run) if run.state.final else Outcome(state=run.state)
+    outcome = outcome_of(run.plan, run) if run.state.final else RunOutcome(state=run.state)
     return {
         "id": run.id,
         "run_kind": run.plan.run_kind.value,
@@ -61,12 +63,12 @@ def run_row(run: Run, world: "ObservedFleet | None" = None, held: Held = NOTHING
     }
 
 
-def outcome_row(outcome: Outcome) -> dict[str, Any]:
+def outcome_row(outcome: RunOutcome) -> dict[str, Any]:
     """An outcome as plain data."""
     return {**to_plain(outcome), "summary": outcome.summary}
 
 
-def waits_for(run: Run, world: "ObservedFleet | None", held: Held) -> str:
+def waits_for(run: Run, world: "ObservedFleet | None", held: BlockedReasons) -> str:
     """What a run does or waits for now; "" for one that has ended or is halted."""
     if run.state is RunState.AWAITING_APPROVAL:
         return f"waits for approval: `failover plan --run {run.id}`, then `failover approve {run.id}`"

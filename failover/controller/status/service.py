@@ -8,13 +8,17 @@ from failover.controller.state.checks import NO_CLUSTER
 from failover.controller.state.context import Context
 from failover.controller.status.beginning import Beginning
 from failover.health.checks.series import LASTING_S
-from failover.model.checks import Finding, Service
+from failover.model.checks import CheckFinding, ServiceState
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.time import Now
-from failover.status.document import Application, Failure, Place, Status
+from failover.status.document import ApplicationRow, FailureRow, PlaceRow, Status
 from failover.status.times import seconds_of
 
-CHECK_WORDS = {Service.SERVING: "passes", Service.FAILING: "fails", Service.UNVERIFIED: "unknown"}
+CHECK_WORDS = {
+    ServiceState.SERVING: "passes",
+    ServiceState.FAILING: "fails",
+    ServiceState.UNVERIFIED: "unknown",
+}
 STARVED_GAP_S = 20.0
 """A shortage of replicas that is not seen for a moment, as between two runs, keeps its age."""
 HIDDEN_S = 120.0
@@ -92,15 +96,17 @@ class ServiceRows:
         self._shortages[application] = _Shortage(began_at=began_at, seen_at=mono, possible_at=mono)
         return began_at
 
-    def _add(self, row: Application, empty: Collection[str], now: Now) -> None:
+    def _add(self, row: ApplicationRow, empty: Collection[str], now: Now) -> None:
         checks, name = self._context.checks, ApplicationName(row["name"])
-        failures, with_clients = list[Failure](), list[Place]()
+        failures, with_clients = list[FailureRow](), list[PlaceRow]()
         for place in row["clusters"]:
             found = checks.finding(name, ClusterName(place["cluster"]))
             failure = self._failure(row, place, found, place["cluster"] in empty, now)
             expected = place["cluster"] in checks.duty(name).serving
             place["check"] = CHECK_WORDS[found.state]
-            place["service"] = Service.FAILING.value if failure else found.state.value if expected else None
+            place["service"] = (
+                ServiceState.FAILING.value if failure else found.state.value if expected else None
+            )
             place["service_reason"] = (
                 failure["sentence"] if failure else found.sentence if expected else "it is meant to be empty"
             )
@@ -113,24 +119,27 @@ class ServiceRows:
             failures += [failure] if has_clients and failure else []
         failures += self._of_resolvers(row, {one["cluster"] for one in failures}, now)
         row["failures"], row["checks_passed"] = failures, checks.passes_of(name)
-        unverified = next((one for one in with_clients if one["service"] == Service.UNVERIFIED), None)
+        unverified = next((one for one in with_clients if one["service"] == ServiceState.UNVERIFIED), None)
         if failures:
-            state, where = Service.FAILING, failures[0]["cluster"]
+            state, where = ServiceState.FAILING, failures[0]["cluster"]
             reason = f"{f'in {where}, ' if where else ''}{failures[0]['sentence']}"
         elif not with_clients or checks.duty(name).unchecked:
             state, reason = (
-                Service.UNVERIFIED,
+                ServiceState.UNVERIFIED,
                 checks.duty(name).unchecked or "no cluster is meant to serve it",
             )
         elif unverified is not None:
-            state, reason = Service.UNVERIFIED, f"in {unverified['cluster']}, {unverified['service_reason']}"
+            state, reason = (
+                ServiceState.UNVERIFIED,
+                f"in {unverified['cluster']}, {unverified['service_reason']}",
+            )
         else:
-            state, reason = Service.SERVING, "the check passes in every cluster that has clients"
+            state, reason = ServiceState.SERVING, "the check passes in every cluster that has clients"
         row["service"], row["service_reason"] = state.value, reason
 
     def _failure(
-        self, row: Application, place: Place, found: Finding, empty: bool, now: Now
-    ) -> Failure | None:
+        self, row: ApplicationRow, place: PlaceRow, found: CheckFinding, empty: bool, now: Now
+    ) -> FailureRow | None:
         cluster, intended = place["cluster"], row.get("intended")
         expected = cluster in self._context.checks.duty(ApplicationName(row["name"])).serving
         starved = next(
@@ -143,7 +152,7 @@ class ServiceRows:
             return self._row(
                 row, cluster, "no-replica", "DNS sends clients there, and no replica is ready", now
             )
-        if found.state is Service.FAILING:
+        if found.state is ServiceState.FAILING:
             return self._row(row, cluster, "check", found.sentence, now, found)
         if starved is not None and expected:
             sentence = (
@@ -152,7 +161,7 @@ class ServiceRows:
             return self._row(row, cluster, "too-few-replicas", sentence, now)
         return None
 
-    def _of_resolvers(self, row: Application, told: Collection[str], now: Now) -> Iterator[Failure]:
+    def _of_resolvers(self, row: ApplicationRow, told: Collection[str], now: Now) -> Iterator[FailureRow]:
         """Requests that fail behind a proxy, or at a cluster that resolvers still give although it has left DNS."""
         lost = {one["cluster"] for one in row["clusters"] if not one["serves"]}
         for cluster, found in self._context.checks.failures_by_name(ApplicationName(row["name"]), lost):
@@ -162,13 +171,13 @@ class ServiceRows:
 
     def _row(
         self,
-        row: Application,
+        row: ApplicationRow,
         cluster: str,
         cause: str,
         sentence: str,
         now: Now,
-        found: Finding | None = None,
-    ) -> Failure:
+        found: CheckFinding | None = None,
+    ) -> FailureRow:
         key = (row["name"], cluster, cause)
         first = found.since_mono if found and found.since_mono is not None else now.mono
         # The inventory may explain a failing check only later. That must not begin the wait for a page anew.
@@ -189,6 +198,6 @@ class ServiceRows:
         # Another cause, such as an empty cluster, may have hidden the failing check until the requests passed again.
         lasting &= found is None or found.recent or key in self._lasting
         (self._lasting.add if lasting else self._lasting.discard)(key)
-        return Failure(
+        return FailureRow(
             cluster=cluster, cause=cause, sentence=sentence, since=began.text(now), lasting=lasting
         )

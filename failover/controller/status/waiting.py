@@ -17,7 +17,7 @@ STOPPED = (Progress.FAILED, Progress.PAUSED, Progress.TERMINATING)
 
 def waiting_rows(
     application: Application, cluster: ClusterName, world: ObservedFleet, now: Now
-) -> list[document.Waiting]:
+) -> list[document.WaitingRow]:
     """The application's replicas that something keeps from starting there. Those that only take their time are left out."""
     seen = world.inventories.get(cluster)
     states = [seen.workload(workload.ref) for workload in application.workloads] if seen else []
@@ -44,7 +44,7 @@ def _since(item: WaitingReplicas, now: Now) -> Any:
 
 def rollout_rows(
     application: Application, cluster: ClusterName, world: ObservedFleet
-) -> list[document.Rollout]:
+) -> list[document.RolloutRow]:
     """The application's workloads whose rollout will not go on by itself."""
     seen = world.inventories.get(cluster)
     states = [seen.workload(workload.ref) for workload in application.workloads] if seen else []

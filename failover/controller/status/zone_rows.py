@@ -15,7 +15,7 @@ from failover.model.zones import Zone
 from failover.status import document as rows
 
 
-def zone_rows(context: Context, recent: Sequence[Run], now: Now) -> list[rows.Zone]:
+def zone_rows(context: Context, recent: Sequence[Run], now: Now) -> list[rows.ZoneRow]:
     """`recent`: the runs whose old answers resolvers may still give."""
     policy, observed, runs = context.policy, context.observed, context.history.runs
     drift = drifted(policy, runs, observed.zones_since_changes())
@@ -34,7 +34,7 @@ def zone_rows(context: Context, recent: Sequence[Run], now: Now) -> list[rows.Zo
 
 def _zone(
     zone: Zone, observed: ObservedFleet, drift: tuple[str, ...], warnings: tuple[str, ...], now: Now
-) -> rows.Zone:
+) -> rows.ZoneRow:
     state, error = observed.zones.get(zone.name), observed.zone_errors.get(zone.name, "")
     ends = expiry(zone.credentials_expire, now.wall.date())
     differing = observed.zone_health.differs_since.get(zone.name, {})

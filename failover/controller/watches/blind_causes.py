@@ -11,7 +11,7 @@ from functools import lru_cache
 from failover.controller.state.context import Context
 from failover.controller.watches.cause import Cause
 from failover.health.sentences import duration
-from failover.model.expiry import PAGES_BEFORE, Ending, ending, expiry
+from failover.model.expiry import PAGES_BEFORE, ExpiryStage, ending, expiry
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject, VantageName
 from failover.model.inventory import MISSING_RIGHT
 from failover.model.policy import FenceMode, Policy, VantageEntry
@@ -378,5 +378,5 @@ def ending_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
                 subject=zone.name,
                 sentence=f"DNS zone {zone.name}: {expiry(zone.credentials_expire, now.date())[0]}",
                 remedy="Without them no record can change. Give the controllers new ones, and set `credentialsExpire` to their end.",
-                page=level is Ending.PAGES,
+                page=level is ExpiryStage.PAGES,
             )

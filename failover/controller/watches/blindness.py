@@ -18,7 +18,7 @@ TOGETHER_S = 60.0
 """An identity service that fails makes every cluster unreadable within seconds: one alert, and one page, for all of them."""
 NAMED_MAX = 5
 
-Key = tuple[str, str]
+CauseKey = tuple[str, str]
 
 
 @dataclass(slots=True, kw_only=True)
@@ -26,7 +26,7 @@ class ReportedAlert:
     """Causes with the same reason that were reported as one alert. `seen_mono`: the last time at which any of them held."""
 
     first: Cause
-    members: set[Key]
+    members: set[CauseKey]
     told_mono: float
     seen_mono: float
 
@@ -41,9 +41,9 @@ class BlindnessWatch:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._since: dict[Key, float] = {}
+        self._since: dict[CauseKey, float] = {}
         self._told: list[ReportedAlert] = []
-        self._repeated: frozenset[Key] = frozenset()
+        self._repeated: frozenset[CauseKey] = frozenset()
         """Alerts of the health detector that these say as well."""
         self.alerts: tuple[Alert, ...] = ()
 
@@ -81,18 +81,18 @@ class BlindnessWatch:
         """All alerts, each once: those with a remedy instead of the detector's own."""
         return (*(item for item in others if (item.code, item.subject) not in self._repeated), *self.alerts)
 
-    def _early(self, found: Mapping[Key, Cause]) -> list[list[Cause]]:
+    def _early(self, found: Mapping[CauseKey, Cause]) -> list[list[Cause]]:
         """Causes that the status shows before they are told, by their reason. They page only once they are told."""
-        groups: dict[Key, list[Cause]] = {}
+        groups: dict[CauseKey, list[Cause]] = {}
         for key, item in found.items():
             if item.at_once and self._is_new(key):
                 groups.setdefault((item.code, item.reason), []).append(replace(item, page=False))
         return list(groups.values())
 
-    def _is_new(self, key: Key) -> bool:
+    def _is_new(self, key: CauseKey) -> bool:
         return not any(key in told.members for told in self._told)
 
-    def _add(self, cause: Cause, found: Mapping[Key, Cause], now_mono: float) -> None:
+    def _add(self, cause: Cause, found: Mapping[CauseKey, Cause], now_mono: float) -> None:
         """Tell a cause, with everything that is unseen for the same reason; or add it to what was told a moment ago."""
         if known := next((one for one in self._told if one.takes(cause, now_mono)), None):
             known.members.add(cause.key)

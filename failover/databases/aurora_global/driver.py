@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 
 from failover.databases.aurora_global.description import Description, look_of, pending_patches
 from failover.databases.aurora_global.lag import Estimate, Point, estimated, read_points
-from failover.databases.aurora_global.region import Region
+from failover.databases.aurora_global.region import RdsRegion
 from failover.model.changes import DatabaseChange
 from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Throttled, Unavailable
@@ -54,7 +54,7 @@ class Paced(Generic[Answer]):
 
 
 @dataclass(slots=True, kw_only=True)
-class Watched:
+class WatchedMember:
     """One member. `wrote_at`: when it last answered as the writer; its lags from before that are void."""
 
     description: Paced[Description]
@@ -69,9 +69,9 @@ class AuroraDriver:
 
     def __init__(self, database: Database, clusters: Mapping[ClusterName, object], clock: Clock) -> None:
         self._database, self._clock = database, clock
-        self._regions = {name: Region(database, name) for name in {one.region for one in database.members}}
+        self._regions = {name: RdsRegion(database, name) for name in {one.region for one in database.members}}
         self._members = {
-            one.cluster: Watched(
+            one.cluster: WatchedMember(
                 description=Paced(partial(self._describe, one), clock),
                 points=Paced(partial(self._read_points, one), clock),
             )
@@ -106,7 +106,7 @@ class AuroraDriver:
             look, estimate=estimate.until, lag_s=estimate.lag_s, streaming=recent and found.connected
         )
 
-    async def _estimate(self, watched: Watched) -> Estimate | None:
+    async def _estimate(self, watched: WatchedMember) -> Estimate | None:
         """A failure of CloudWatch fails no look: the last estimate stands, and grows old."""
         asking = watched.points.within(LAG_EVERY_S)
         if not asking.done():

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from failover.databases.aurora_global.region import Region
+from failover.databases.aurora_global.region import RdsRegion
 
 METRICS = ("AuroraGlobalDBRPOLag", "AuroraGlobalDBReplicationLag")
 """Milliseconds. Aurora MySQL before 2.12 and 3.04 reports the first as 0, whatever the lag."""
@@ -34,7 +34,7 @@ def metrics_of(engine_version: str) -> tuple[str, ...]:
     return METRICS[1:] if is_old else METRICS
 
 
-async def read_points(region: Region, cluster: str, now: datetime, engine_version: str) -> list[Point]:
+async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_version: str) -> list[Point]:
     """Oldest first. Raises TargetError."""
     for metric in metrics_of(engine_version):
         answer = await region.call(

@@ -32,7 +32,7 @@ MISSING = {
 BUSY = ("InvalidGlobalClusterStateFault", "InvalidDBClusterStateFault")
 
 
-class Region:
+class RdsRegion:
     """Each request is tried once. A role's credentials come from STS in the same region, which is alive if RDS is."""
 
     def __init__(self, database: Database, name: str) -> None:

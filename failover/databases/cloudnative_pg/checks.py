@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from typing import Any
 
-from failover.databases.cloudnative_pg.settings import Settings
+from failover.databases.cloudnative_pg.settings import CnpgSettings
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.database_rights import PODS_NAMED, member_rights
@@ -39,7 +39,7 @@ REMEDIES = {
 
 
 async def problems_of(
-    cluster: KubeCluster, member: DatabaseMember, settings: Settings, others: Sequence[str]
+    cluster: KubeCluster, member: DatabaseMember, settings: CnpgSettings, others: Sequence[str]
 ) -> AsyncIterator[RightProblem]:
     """`others`: how the other members call themselves. Raises TargetError."""
     api, name, pods = cluster.direct, cluster.name, settings.status.instance_names

@@ -10,7 +10,7 @@ import msgspec
 
 from failover.databases.cloudnative_pg import checks
 from failover.databases.cloudnative_pg.instances import Instance, ask_all, ask_instance
-from failover.databases.cloudnative_pg.settings import ALL_INSTANCES, DECODER, HIBERNATED, Settings
+from failover.databases.cloudnative_pg.settings import ALL_INSTANCES, DECODER, HIBERNATED, CnpgSettings
 from failover.databases.postgres_settings import archive_timeout_s
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import NoSuchPath
@@ -102,7 +102,7 @@ class CloudNativePGDriver:
             raise LocalFault(f"{name}: its kubeconfig cannot be used", target=name)
         return self._clusters[name]
 
-    async def _read(self, cluster: ClusterName) -> Settings:
+    async def _read(self, cluster: ClusterName) -> CnpgSettings:
         member = self._members[cluster]
         where = f"Cluster {member.namespace}/{member.name}"
         try:
@@ -123,7 +123,7 @@ class CloudNativePGDriver:
     def _left_s(self, until: float) -> float:
         return max(INSTANCE_MIN_S, until - self._clock.now().mono)
 
-    async def _primary(self, cluster: ClusterName, settings: Settings, until: float) -> Instance:
+    async def _primary(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
         """A copy has one too: the instance that follows the source. That it is stopped says nothing of the others."""
         if not (pod := settings.status.current_primary):
             return Instance(detail="it has no instance yet")
@@ -135,7 +135,7 @@ class CloudNativePGDriver:
             else instance
         )
 
-    async def _under_fence(self, cluster: ClusterName, settings: Settings, until: float) -> Instance:
+    async def _under_fence(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
         instance = await ask_all(api, namespace, settings, self._left_s(until))
         if instance.role is MemberRole.STOPPED and self._stopped_in.get(cluster) != settings.version:
@@ -147,7 +147,7 @@ class CloudNativePGDriver:
     def _names_of_others(self, cluster: ClusterName) -> list[str]:
         return [name for other, name in self._own_names.items() if other != cluster]
 
-    def _source(self, cluster: ClusterName, settings: Settings) -> ClusterName | None:
+    def _source(self, cluster: ClusterName, settings: CnpgSettings) -> ClusterName | None:
         """A member that has never answered is known by its Cluster's name, or as the only one that is left."""
         source = settings.replica.get("source")
         if not settings.is_copy or source == settings.own_name:
@@ -160,7 +160,7 @@ class CloudNativePGDriver:
         )
         return found[0] if len(found) == 1 else None
 
-    def _unsteady(self, cluster: ClusterName, settings: Settings, instance: Instance) -> str:
+    def _unsteady(self, cluster: ClusterName, settings: CnpgSettings, instance: Instance) -> str:
         """A promotion changes `archive_mode`. PostgreSQL asks for a restart after its first checkpoint as a writer."""
         now, phase = self._clock.now().mono, settings.status.phase
         due = (instance.awaits_restart or phase in RESTARTING) and phase not in RESTART_PUT_OFF
@@ -196,7 +196,7 @@ class CloudNativePGDriver:
             )
             raise Rejected(sentence, target=change.cluster)
 
-        def patch(settings: Settings) -> Patch:
+        def patch(settings: CnpgSettings) -> Patch:
             if settings.is_being_demoted:
                 sentence = (
                     f"{change.cluster}: its operator allows no new role until it has completed the demotion"
@@ -212,7 +212,7 @@ class CloudNativePGDriver:
         await self._patch(permit, change, patch)
 
     async def _patch(
-        self, permit: Permit, change: DatabaseChange, patch: Callable[[Settings], Patch]
+        self, permit: Permit, change: DatabaseChange, patch: Callable[[CnpgSettings], Patch]
     ) -> None:
         """Raises Conflict unless the settings are those of the look before."""
         cluster, path = change.cluster, path_of(self._members[change.cluster])
@@ -240,7 +240,7 @@ class CloudNativePGDriver:
         found = await asyncio.gather(*(self._check(*pair) for pair in zip(names, read, strict=True)))
         return tuple(replace(one, sentence=_without_password(one.sentence)) for some in found for one in some)
 
-    async def _check(self, name: ClusterName, settings: Settings | BaseException) -> list[RightProblem]:
+    async def _check(self, name: ClusterName, settings: CnpgSettings | BaseException) -> list[RightProblem]:
         try:
             if isinstance(settings, BaseException):
                 raise settings

@@ -7,8 +7,8 @@ from urllib.parse import quote
 
 import msgspec
 
-from failover.databases.cloudnative_pg.settings import Settings, Shape, position_of
-from failover.kube.connection.transport import Answer
+from failover.databases.cloudnative_pg.settings import CnpgSettings, CnpgShape, position_of
+from failover.kube.connection.transport import ApiResponse
 from failover.kube.database_roles import STATUS_PORT
 from failover.kube.direct import DirectRequests, proxy_name, proxy_path
 from failover.model.errors import Unavailable
@@ -20,7 +20,7 @@ TIMELINE_DIGITS = 8
 """The name of a log file begins with its timeline."""
 
 
-class PgStatus(Shape):
+class PgStatus(CnpgShape):
     is_primary: bool
     system: str = msgspec.field(name="systemID", default="")
     session: str = msgspec.field(name="sessionID", default="")
@@ -72,7 +72,7 @@ async def ask_instance(api: DirectRequests, namespace: str, pod: str, within_s: 
         return Instance(detail=f"the status of its instance {pod} cannot be read")
 
 
-def _without_status(pod: str, answer: Answer) -> Instance:
+def _without_status(pod: str, answer: ApiResponse) -> Instance:
     if answer.status == 404 and f'pods \\"{pod}\\" not found'.encode() in answer.body:
         return Instance(role=MemberRole.STOPPED, detail=f"its pod {pod} does not exist")
     if answer.status == 503 and b"connection refused" in answer.body:
@@ -110,7 +110,7 @@ def _of_status(pod: str, status: PgStatus) -> Instance:
     return Instance(detail=f"PostgreSQL in its instance {pod} is starting or stopping", is_down=True)
 
 
-async def ask_all(api: DirectRequests, namespace: str, settings: Settings, within_s: float) -> Instance:
+async def ask_all(api: DirectRequests, namespace: str, settings: CnpgSettings, within_s: float) -> Instance:
     """The instance that is furthest from being stopped. Raises TargetError."""
     selector = quote(f"cnpg.io/cluster={settings.metadata.name},cnpg.io/podRole=instance")
     listed = await api.get(f"/api/v1/namespaces/{namespace}/pods?labelSelector={selector}")

@@ -19,11 +19,11 @@ HIBERNATED = f"its Cluster is hibernated: the annotation `{HIBERNATION}=off` wak
 UNRECOVERABLE = "Cluster is unrecoverable and needs manual intervention"
 
 
-class Shape(msgspec.Struct, rename="camel"):
+class CnpgShape(msgspec.Struct, rename="camel"):
     """Only these fields are decoded. No password is among them."""
 
 
-class Metadata(Shape):
+class CnpgMetadata(CnpgShape):
     name: str
     uid: str
     resource_version: str
@@ -31,11 +31,11 @@ class Metadata(Shape):
     annotations: dict[str, str] = {}
 
 
-class Present(Shape):
+class Present(CnpgShape):
     """An object of which only the presence counts."""
 
 
-class ExternalCluster(Shape):
+class ExternalCluster(CnpgShape):
     name: str
     connection_parameters: Present | None = None
     barman_object_store: Present | None = None
@@ -46,7 +46,7 @@ class ExternalCluster(Shape):
         return self.connection_parameters is None and (self.barman_object_store, self.plugin) != (None, None)
 
 
-class Plugin(Shape):
+class Plugin(CnpgShape):
     is_wal_archiver: bool = msgspec.field(name="isWALArchiver", default=False)
 
 
@@ -55,19 +55,19 @@ class Parameters(msgspec.Struct):
     """The operator's default."""
 
 
-class Synchronous(Shape):
+class Synchronous(CnpgShape):
     number: int = 0
     data_durability: str = "required"
     standby_names_pre: tuple[str, ...] = ()
     standby_names_post: tuple[str, ...] = ()
 
 
-class Postgresql(Shape):
+class Postgresql(CnpgShape):
     parameters: Parameters = msgspec.field(default_factory=Parameters)
     synchronous: Synchronous = msgspec.field(default_factory=Synchronous)
 
 
-class Spec(Shape):
+class Spec(CnpgShape):
     instances: int = 1
     replica: dict[str, Any] | None = None
     external_clusters: tuple[ExternalCluster, ...] = ()
@@ -75,17 +75,17 @@ class Spec(Shape):
     postgresql: Postgresql = msgspec.field(default_factory=Postgresql)
 
 
-class RoleSwitch(Shape):
+class RoleSwitch(CnpgShape):
     in_progress: bool = False
 
 
-class Condition(Shape):
+class CnpgCondition(CnpgShape):
     type: str = ""
     status: str = ""
 
 
-class Status(Shape):
-    conditions: tuple[Condition, ...] = ()
+class CnpgStatus(CnpgShape):
+    conditions: tuple[CnpgCondition, ...] = ()
     phase: str = ""
     current_primary: str = ""
     target_primary: str = ""
@@ -96,10 +96,10 @@ class Status(Shape):
     switch_replica_cluster_status: RoleSwitch = msgspec.field(default_factory=RoleSwitch)
 
 
-class Settings(Shape):
-    metadata: Metadata
+class CnpgSettings(CnpgShape):
+    metadata: CnpgMetadata
     spec: Spec
-    status: Status = msgspec.field(default_factory=Status)
+    status: CnpgStatus = msgspec.field(default_factory=CnpgStatus)
 
     @property
     def replica(self) -> dict[str, Any]:
@@ -187,7 +187,7 @@ class Settings(Shape):
     def change_under_way(self) -> str:
         status = self.status
         if self.is_being_demoted:
-            fails = Condition(type="ContinuousArchiving", status="False") in status.conditions
+            fails = CnpgCondition(type="ContinuousArchiving", status="False") in status.conditions
             return "its operator is making a copy of it" + ", and its WAL archiving fails" * fails
         if status.current_primary != status.target_primary:
             return "its instances are changing their primary"
@@ -218,4 +218,4 @@ def position_of(text: str) -> int | None:
     return int(high, 16) << 32 | int(low, 16)
 
 
-DECODER = msgspec.json.Decoder(Settings)
+DECODER = msgspec.json.Decoder(CnpgSettings)

@@ -30,30 +30,30 @@ class Log(msgspec.Struct, frozen=True):
     replayed_location: int | None = None
 
 
-class Program(msgspec.Struct, frozen=True):
+class PatroniProgram(msgspec.Struct, frozen=True):
     version: str
     scope: str = ""
     name: str = ""
 
 
-class Standby(msgspec.Struct, frozen=True):
+class ReplicationRow(msgspec.Struct, frozen=True):
     """A row of the leader's `pg_stat_replication`."""
 
     state: str | None = None
     sync_state: str | None = None
 
 
-class Status(msgspec.Struct, frozen=True):
+class PatroniStatus(msgspec.Struct, frozen=True):
     """`GET /patroni`. `role` is Patroni's belief, also while PostgreSQL is down; only `xlog` comes from PostgreSQL itself."""
 
-    patroni: Program
+    patroni: PatroniProgram
     state: str = "unknown"
     role: str = ""
     xlog: Log = Log()
     timeline: int | None = None
     database_system_identifier: str = ""
     replication_state: str = ""
-    replication: tuple[Standby, ...] = ()
+    replication: tuple[ReplicationRow, ...] = ()
     pause: bool = False
     cluster_unlocked: bool = False
 
@@ -70,15 +70,15 @@ class Status(msgspec.Struct, frozen=True):
         return self.writes or (self.replays and self.role == "standby_leader")
 
 
-def status_of(name: str, answer: Mapping[str, Any]) -> Status:
+def status_of(name: str, answer: Mapping[str, Any]) -> PatroniStatus:
     """Raises Unavailable."""
     try:
-        return msgspec.convert(answer, Status)
+        return msgspec.convert(answer, PatroniStatus)
     except msgspec.ValidationError:
         raise Unavailable(f"{name} does not answer GET /patroni as Patroni does") from None
 
 
-def leader_of(statuses: Mapping[str, Status]) -> str | None:
+def leader_of(statuses: Mapping[str, PatroniStatus]) -> str | None:
     """A writer comes first, of two the later timeline. Of two standby leaders, the one that is less far."""
 
     def rank(name: str) -> tuple[bool, int]:
@@ -91,7 +91,7 @@ def leader_of(statuses: Mapping[str, Status]) -> str | None:
 def look_of(
     database: Database,
     cluster: ClusterName,
-    statuses: Mapping[str, Status],
+    statuses: Mapping[str, PatroniStatus],
     config: Mapping[str, Any] | None,
     *,
     must_replay: Sequence[str],
@@ -147,7 +147,7 @@ def _section(config: Mapping[str, Any], name: str) -> dict[str, Any]:
     return found if isinstance(found, dict) else {}
 
 
-def _is_fed_by_archive(standby: Mapping[str, Any], leader: Status | None) -> bool:
+def _is_fed_by_archive(standby: Mapping[str, Any], leader: PatroniStatus | None) -> bool:
     """A standby cluster with a `host` falls back on its `restore_command` while it cannot stream."""
     streams = leader is not None and leader.replication_state == "streaming"
     return bool(standby.get("restore_command") or standby.get(KEPT_RESTORE)) and not streams
@@ -162,7 +162,7 @@ def is_strict(config: Mapping[str, Any]) -> bool:
     return is_synchronous(config) and is_on(config.get("synchronous_mode_strict"))
 
 
-def _commit_obstacle(config: Mapping[str, Any], leader: Status | None) -> str:
+def _commit_obstacle(config: Mapping[str, Any], leader: PatroniStatus | None) -> str:
     """Patroni lowers `synchronous_node_count` to the instances that it has, but in strict mode never below one."""
     if leader is None or not is_strict(config):
         return ""
@@ -181,7 +181,7 @@ def _word(state: str) -> str:
     return state if re.fullmatch(r"[a-z ]{1,40}", state) else "unknown"
 
 
-def _unsteady(statuses: Mapping[str, Status], leader: Status | None, told: MemberRole) -> str:
+def _unsteady(statuses: Mapping[str, PatroniStatus], leader: PatroniStatus | None, told: MemberRole) -> str:
     if leader is None or leader.cluster_unlocked or sum(one.leads for one in statuses.values()) > 1:
         return "its instances have not agreed on a leader"
     primary = leader.writes or any(one.role == "primary" for one in statuses.values())
@@ -192,7 +192,7 @@ def _unsteady(statuses: Mapping[str, Status], leader: Status | None, told: Membe
     return "" if leader.state == "running" else f"its leader is {_word(leader.state)}"
 
 
-def _obstacle(statuses: Mapping[str, Status], config: Mapping[str, Any]) -> str:
+def _obstacle(statuses: Mapping[str, PatroniStatus], config: Mapping[str, Any]) -> str:
     for name, one in statuses.items():
         version = tuple(map(int, re.findall(r"[0-9]{1,4}", one.patroni.version)[:2]))
         if version < VERSION_MIN:

@@ -7,8 +7,8 @@ from itertools import combinations
 from typing import Any, TypeVar
 
 from failover.databases.patroni import answers
-from failover.databases.patroni.answers import Status
-from failover.databases.patroni.instances import AtUrl, Client, InPod
+from failover.databases.patroni.answers import PatroniStatus
+from failover.databases.patroni.instances import AtUrl, InPod, PatroniClient
 from failover.databases.patroni.stateful_set import NOT_OURS, StatefulSet, path_of, read_stateful_set
 from failover.kube.cluster import KubeCluster
 from failover.model.changes import DatabaseChange
@@ -26,19 +26,19 @@ STATUSES_S, WHOLE_S = LOOK_TIMEOUT_S - 0.8, LOOK_TIMEOUT_S - 0.2
 OTHERS_S = 0.5
 """Once the leader has answered, the other instances have this long."""
 
-Instance = AtUrl | InPod
+PatroniInstance = AtUrl | InPod
 Found = TypeVar("Found")
 
 
 @dataclass(slots=True, kw_only=True)
-class Reading:
+class MemberAnswers:
     """The answers at one member. `errors`: of the instances and the API server that gave none. `asked`: told the `config`."""
 
     pods: StatefulSet | None = None
-    instances: Sequence[Instance] = ()
-    statuses: dict[str, Status] = field(default_factory=dict)
+    instances: Sequence[PatroniInstance] = ()
+    statuses: dict[str, PatroniStatus] = field(default_factory=dict)
     config: dict[str, Any] | None = None
-    asked: Instance | None = None
+    asked: PatroniInstance | None = None
     errors: list[TargetError] = field(default_factory=list)
 
     async def attempt(self, name: str, question: Awaitable[Found], until: float) -> Found | None:
@@ -67,7 +67,7 @@ class PatroniDriver:
 
     def __init__(self, database: Database, clusters: Mapping[ClusterName, KubeCluster], clock: Clock) -> None:
         self._database, self._clusters = database, clusters
-        self._client = Client(database, clock)
+        self._client = PatroniClient(database, clock)
         self._wrote_last: dict[ClusterName, str] = {}
         self._streamed: set[ClusterName] = set()
 
@@ -112,9 +112,9 @@ class PatroniDriver:
             obstacle="" if pods.replicas_before_fence else NOT_OURS,
         )
 
-    async def _read(self, member: DatabaseMember, patience: float = 1.0) -> Reading:
+    async def _read(self, member: DatabaseMember, patience: float = 1.0) -> MemberAnswers:
         """With `urls`, the instances and the API server are asked side by side, and either may be dead."""
-        read, began = Reading(), asyncio.get_running_loop().time()
+        read, began = MemberAnswers(), asyncio.get_running_loop().time()
         first, whole = began + STATUSES_S * patience, began + WHOLE_S * patience
 
         async def read_pods() -> None:
@@ -171,7 +171,7 @@ class PatroniDriver:
             await _configure(permit, change, read, answers.as_writer)
 
     async def check(self) -> tuple[RightProblem, ...]:
-        readings: dict[ClusterName, Reading] = {}
+        readings: dict[ClusterName, MemberAnswers] = {}
 
         async def of(member: DatabaseMember) -> list[RightProblem]:
             read = readings[member.cluster] = await self._read(member, patience=3.0)
@@ -180,7 +180,7 @@ class PatroniDriver:
         found = await asyncio.gather(*map(of, self._database.members))
         return (*(one for some in found for one in some), *_repeated_names(readings))
 
-    async def _problems(self, member: DatabaseMember, read: Reading) -> AsyncIterator[RightProblem]:
+    async def _problems(self, member: DatabaseMember, read: MemberAnswers) -> AsyncIterator[RightProblem]:
         until = asyncio.get_running_loop().time() + 3 * WHOLE_S
         proofs = [(one.name, one.prove_access()) for one in read.instances if one.name in read.statuses]
         if (pods := read.pods) is not None:
@@ -214,7 +214,7 @@ class PatroniDriver:
         await self._client.close()
 
 
-def _repeated_names(readings: Mapping[ClusterName, Reading]) -> Iterator[RightProblem]:
+def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[RightProblem]:
     """A standby cluster connects under its instance's name, and can then pass for the writer's synchronous standby."""
     names = {at: {one.patroni.name for one in read.statuses.values()} - {""} for at, read in readings.items()}
     for first, second in combinations(sorted(readings), 2):
@@ -227,11 +227,11 @@ def _repeated_names(readings: Mapping[ClusterName, Reading]) -> Iterator[RightPr
             yield RightProblem(target=second, sentence=sentence, warning=not synchronous)
 
 
-async def _read_statuses(read: Reading, until: float) -> None:
-    async def status(instance: Instance) -> Status:
+async def _read_statuses(read: MemberAnswers, until: float) -> None:
+    async def status(instance: PatroniInstance) -> PatroniStatus:
         return answers.status_of(instance.name, await instance.get("/patroni"))
 
-    async def ask(instance: Instance) -> None:
+    async def ask(instance: PatroniInstance) -> None:
         if (found := await read.attempt(instance.name, status(instance), until)) is not None:
             read.statuses[instance.name] = found
 
@@ -248,7 +248,10 @@ async def _read_statuses(read: Reading, until: float) -> None:
 
 
 async def _configure(
-    permit: Permit, change: DatabaseChange, read: Reading, patch: Callable[[dict[str, Any]], dict[str, Any]]
+    permit: Permit,
+    change: DatabaseChange,
+    read: MemberAnswers,
+    patch: Callable[[dict[str, Any]], dict[str, Any]],
 ) -> None:
     """Patroni takes no precondition, so it is checked here. A paused one would accept the patch, and act on it some day."""
     if read.asked is None or read.config is None:

@@ -13,7 +13,7 @@ import aiohttp
 
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import MissingRight
-from failover.kube.connection.transport import Answer
+from failover.kube.connection.transport import ApiResponse
 from failover.kube.direct import proxy_name, proxy_path
 from failover.model.connections import why_it_broke
 from failover.model.databases import Database, DatabaseMember
@@ -35,7 +35,7 @@ NOT_BY_PROXY = (
 )
 
 
-class Client:
+class PatroniClient:
     """The connections to the URLs of one database. Raises LocalFault for an unusable `caFile`."""
 
     def __init__(self, database: Database, clock: Clock) -> None:
@@ -45,7 +45,9 @@ class Client:
         self._session: aiohttp.ClientSession | None = None
         self._answered: set[str] = set()
 
-    async def request(self, url: str, path: str, body: Any = None, permit: Permit | None = None) -> Answer:
+    async def request(
+        self, url: str, path: str, body: Any = None, permit: Permit | None = None
+    ) -> ApiResponse:
         """A GET, or with a body a PATCH. Only that needs the password, which is read anew each time."""
         headers = {} if body is None else self._authorization()
         self._session = self._session or aiohttp.ClientSession(
@@ -66,7 +68,7 @@ class Client:
                 data = b""
                 while len(data) <= BODY_MAX and (part := await response.content.readany()):
                     data += part
-                answer = Answer(response.status, {}, data)
+                answer = ApiResponse(response.status, {}, data)
         except aiohttp.ClientConnectorCertificateError as error:
             raise LocalFault(f"{why_it_broke(error)}; name its authority under `caFile`") from None
         except (aiohttp.ClientConnectorDNSError, aiohttp.InvalidURL):
@@ -100,7 +102,7 @@ class Client:
 
 @dataclass(frozen=True, slots=True)
 class AtUrl:
-    client: Client
+    client: PatroniClient
     name: str
 
     async def get(self, path: str) -> dict[str, Any]:
@@ -157,7 +159,7 @@ class InPod:
             raise LocalFault(f"{self.name}: {NOT_BY_PROXY}") from None
 
 
-def _object(name: str, path: str, answer: Answer) -> dict[str, Any]:
+def _object(name: str, path: str, answer: ApiResponse) -> dict[str, Any]:
     if answer.status != 200:
         raise Unavailable(f"{name} answers {answer.status} to GET {path}")
     try:
@@ -169,7 +171,7 @@ def _object(name: str, path: str, answer: Answer) -> dict[str, Any]:
     return found
 
 
-def _accepted(name: str, answer: Answer) -> None:
+def _accepted(name: str, answer: ApiResponse) -> None:
     if answer.status != 200:
         kind = Conflict if answer.status == 409 else OutcomeUnknown if answer.status >= 500 else Rejected
         raise kind(f"{name} answers {answer.status} to PATCH /config")

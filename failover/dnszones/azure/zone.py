@@ -18,8 +18,8 @@ import dns.rdata
 from failover.dnszones.azure.client import AzureClient, Missing
 from failover.dnszones.change_rules import refuse_wide_records
 from failover.dnszones.http.delta import Delta
-from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
-from failover.dnszones.http.rereading import RereadingZone, Rows, moves_of, txt_value
+from failover.dnszones.http.provider_records import LISTED, ProviderRecords, RecordKey
+from failover.dnszones.http.rereading import ProviderRows, RereadingZone, moves_of, txt_value
 from failover.dnszones.http.zone import MALFORMED, RECORD_SETS
 from failover.dnszones.live_check import right_problems
 from failover.dnszones.wire.names import absolute_name
@@ -48,7 +48,7 @@ class AzureZone(RereadingZone):
         super().__init__(zone, mono=mono)
         self._client = AzureClient(zone, "azure.mgmt.dns.DnsManagementClient", last_check=self._last_check)
         self._path = (zone.resource_group, self._apex.to_text(omit_final_dot=True))
-        self._applications: dict[Key, str] = {}
+        self._applications: dict[RecordKey, str] = {}
         self._mark: dict[str, str] = {}
         self._written: list[Mapping[str, Any]] = []
 
@@ -105,13 +105,15 @@ class AzureZone(RereadingZone):
 
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
-    ) -> dict[Key, ProviderRecords]:
+    ) -> dict[RecordKey, ProviderRecords]:
         found = {}
         for one in listed:
             name, kind = absolute_name(one["fqdn"]).to_text(), one["type"].rpartition("/")[2]
             if kind not in LISTED or (names is not None and name not in names):
                 continue
-            rows = Rows(name=name, kind=kind, ttl=int(one["ttl"]), values=_values(kind, one), held=(one,))
+            rows = ProviderRows(
+                name=name, kind=kind, ttl=int(one["ttl"]), values=_values(kind, one), held=(one,)
+            )
             target = one.get("target_resource", {}).get("id")
             if kind in WIRE_TYPES and (target or not rows.values):
                 what = f"alias of {target}" if target else "empty record set"
@@ -166,7 +168,7 @@ class AzureZone(RereadingZone):
                     same = Delta(deletions=one.raw, additions=one.raw)
                     await self._submit_patiently(same, partial(self._require_valid, permit))
 
-    def _readings(self, change: ZoneChange) -> list[list[Key]]:
+    def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
         """The fence last: a newer leader takes its key out only after it has written the fence."""
         return super()._readings(change)[::-1]
 
@@ -230,7 +232,7 @@ def _epoch_of(listed: ProviderRecords) -> int:
     return int(epoch) if epoch.isdecimal() else 0
 
 
-def _turn(old: Rows | None, new: Rows | None) -> tuple[bool, bool, bool]:
+def _turn(old: ProviderRows | None, new: ProviderRows | None) -> tuple[bool, bool, bool]:
     """Orders the writes: gains, replacements, losses, the fence."""
     before, after = (set(one.values if one else ()) for one in (old, new))
     is_fence = any(one and one.kind == "TXT" for one in (old, new))
@@ -246,7 +248,7 @@ def _values(kind: str, held: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(canonical_value(RecordType(kind), value) for one in records for value in one.values())
 
 
-def _records(rows: Rows, held: Mapping[str, Any]) -> dict[str, Any]:
+def _records(rows: ProviderRows, held: Mapping[str, Any]) -> dict[str, Any]:
     if rows.kind == "CNAME":
         dotted = held.get("cname_record", {}).get("cname", "").endswith(".")  # as its owner spells it
         return {"cname_record": {"cname": rows.values[0] if dotted else rows.values[0].rstrip(".")}}

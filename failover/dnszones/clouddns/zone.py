@@ -14,10 +14,10 @@ from typing import Any
 
 from failover.dnszones.change_rules import refuse_wide_records
 from failover.dnszones.clouddns.google_errors import TokenAnswer, known_errors, no_credentials, translate
-from failover.dnszones.http.api_readback import Progress
+from failover.dnszones.http.api_readback import ChangeProgress
 from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.last_check import CONNECT_MAX_S
-from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
+from failover.dnszones.http.provider_records import LISTED, ProviderRecords, RecordKey
 from failover.dnszones.http.zone import MALFORMED, RECORD_SETS, ProviderZone
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.wire.names import absolute_name
@@ -117,7 +117,7 @@ class CloudDNSZone(ProviderZone):
 
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
-    ) -> dict[Key, ProviderRecords]:
+    ) -> dict[RecordKey, ProviderRecords]:
         found = [_records(item) for item in listed if item["type"] in LISTED]
         return {(item.name, item.kind): item for item in found if names is None or item.name in names}
 
@@ -160,7 +160,7 @@ class CloudDNSZone(ProviderZone):
     def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
         return {"name": name, "type": "TXT", "ttl": ttl, "rrdatas": list(values)}
 
-    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+    def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
         """All members of a type are items of one object."""
         after = deepcopy(held.raw[0])
         for item, one in zip(after["routingPolicy"]["wrr"]["items"], held.routed, strict=True):
@@ -209,9 +209,9 @@ class CloudDNSZone(ProviderZone):
             )
         return str(answer["id"])
 
-    def _progress(self, change: str) -> Progress:
+    def _progress(self, change: str) -> ChangeProgress:
         done = self._ask("GET", f"{self._zone_path}/changes/{change}").get("status") == "done"
-        return Progress.SETTLED if done else Progress.PENDING
+        return ChangeProgress.SETTLED if done else ChangeProgress.PENDING
 
     def _read_quota(self) -> None:
         found = self._ask("GET", "").get("quota", {})

@@ -11,8 +11,8 @@ from hashlib import sha256
 from typing import Any
 
 from failover.dnszones.http.delta import Delta
-from failover.dnszones.http.provider_records import Key, ProviderRecords
-from failover.dnszones.http.rereading import Rows, moves_of, txt_value
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
+from failover.dnszones.http.rereading import ProviderRows, moves_of, txt_value
 from failover.model.dns_names import canonical_value
 from failover.model.records import WIRE_TYPES, RecordType
 
@@ -22,17 +22,17 @@ AUTOMATIC, AUTOMATIC_S = 1, 300
 PRIVATE_ROUTING = "private_routing=true"
 """A word of a note. Words without "=" are settings, or the proxy status."""
 
-Record = Mapping[str, Any]
-Batch = dict[str, list[Record]]
-Operation = tuple[str, Record]
+ApiRecord = Mapping[str, Any]
+Batch = dict[str, list[ApiRecord]]
+Operation = tuple[str, ApiRecord]
 
 
-def kept_key(name: str) -> Key:
+def kept_key(name: str) -> RecordKey:
     """The TXT record that remembers the attributes of a name's removed records."""
     return f"_failover-kept.{name.replace('*', '_wildcard')}", "TXT"
 
 
-def value_of(record: Record) -> str:
+def value_of(record: ApiRecord) -> str:
     """A record's content as in a zone file."""
     kind, content = record["type"], str(record["content"])
     if kind == "TXT":
@@ -42,12 +42,12 @@ def value_of(record: Record) -> str:
     return content.rstrip(".") + "." if kind == "NS" else content
 
 
-def seconds_of(record: Record) -> int:
+def seconds_of(record: ApiRecord) -> int:
     """A record's TTL."""
     return AUTOMATIC_S if record["ttl"] == AUTOMATIC else int(record["ttl"])
 
 
-def batch_of(delta: Delta, listed: Mapping[Key, ProviderRecords], *, salt: str) -> Batch:
+def batch_of(delta: Delta, listed: Mapping[RecordKey, ProviderRecords], *, salt: str) -> Batch:
     """The lists `deletes`, `patches` and `posts`. Raises Conflict for records that were not read."""
     batch: Batch = {}
     for old, new in moves_of(delta):
@@ -64,20 +64,22 @@ def batch_of(delta: Delta, listed: Mapping[Key, ProviderRecords], *, salt: str) 
     return batch
 
 
-def _move(held: tuple[Record, ...], new: Rows, kept: tuple[Record, ...], salt: str) -> Iterator[Operation]:
+def _move(
+    held: tuple[ApiRecord, ...], new: ProviderRows, kept: tuple[ApiRecord, ...], salt: str
+) -> Iterator[Operation]:
     proxied = {bool(one.get("proxied")) for one in held}
     usual: dict[str, Any] = {"proxied": any(proxied)}
     if new.ttl == AUTOMATIC_S and any(one["ttl"] == AUTOMATIC for one in held):
         usual["ttl"] = AUTOMATIC
     records, notes = {value_of(one): one for one in held}, {_words(one)[0]: one for one in kept}
 
-    def patch(record: Record, value: str) -> Iterator[Operation]:
+    def patch(record: ApiRecord, value: str) -> Iterator[Operation]:
         fields = {} if value == value_of(record) else {**_content(new.kind, value)}
         fields |= {} if record.get("proxied") or seconds_of(record) == new.ttl else {"ttl": new.ttl}
         if fields:
             yield "patches", {"id": record["id"], **fields}
 
-    def remember(record: Record, *words: str) -> Iterator[Operation]:
+    def remember(record: ApiRecord, *words: str) -> Iterator[Operation]:
         needed = new.kind in ("A", "AAAA") or (new.kind == "CNAME" and _capitals(record))
         if not needed or any(_loan(record) in _words(one) for one in kept):
             return
@@ -109,33 +111,33 @@ def _move(held: tuple[Record, ...], new: Rows, kept: tuple[Record, ...], salt: s
         yield from remember(one)
 
 
-def _words(note: Record) -> list[str]:
+def _words(note: ApiRecord) -> list[str]:
     """The mark of an address, its record's loan if it has one, and its switches."""
     return str(note["content"]).strip('"').split(" ")
 
 
-def _loan(record: Record) -> str:
+def _loan(record: ApiRecord) -> str:
     return f"id={record['id']}"
 
 
-def _capitals(record: Record) -> int:
+def _capitals(record: ApiRecord) -> int:
     """One bit for each capital letter of a record's content. The bits keep the spelling of a target and do not show it."""
     return sum(1 << place for place, letter in enumerate(record["content"]) if letter.isupper())
 
 
-def _spelled(value: str, note: Record) -> str:
+def _spelled(value: str, note: ApiRecord) -> str:
     found = re.search(r" capitals=([0-9a-f]+)", note["content"])
     bits = int(found[1], 16) if found else 0
     return "".join(letter.upper() if bits >> place & 1 else letter for place, letter in enumerate(value))
 
 
-def _body(rows: Rows, value: str, attributes: Record | None = None) -> Record:
+def _body(rows: ProviderRows, value: str, attributes: ApiRecord | None = None) -> ApiRecord:
     own = attributes or {}
     ttl = AUTOMATIC if own.get("proxied") else rows.ttl
     return {"name": rows.name.rstrip("."), "type": rows.kind, "ttl": ttl, **_content(rows.kind, value), **own}
 
 
-def _content(kind: str, value: str) -> Record:
+def _content(kind: str, value: str) -> ApiRecord:
     if kind == "HTTPS":
         priority, target, parameters = [*value.split(maxsplit=2), ""][:3]
         return {"data": {"priority": int(priority), "target": target, "value": parameters}}
@@ -147,7 +149,7 @@ def _mark(salt: str, kind: str, value: str) -> str:
     return sha256(f"{salt} {kind} {value}".encode()).hexdigest()[:32]
 
 
-def _note_of(record: Record, words: tuple[str, ...], *, mixed: bool) -> Record | None:
+def _note_of(record: ApiRecord, words: tuple[str, ...], *, mixed: bool) -> ApiRecord | None:
     """The TXT record that remembers a record; None if there is nothing to remember. `mixed`: only some records are proxied."""
     private = {key: record[key] for key in ("comment", "tags") if record.get(key)}
     switches = [key for key, on in (record.get("settings") or {}).items() if on is True]
@@ -166,7 +168,7 @@ def _note_of(record: Record, words: tuple[str, ...], *, mixed: bool) -> Record |
     }
 
 
-def _attributes_in(note: Record) -> Record:
+def _attributes_in(note: ApiRecord) -> ApiRecord:
     switches = {word for word in _words(note)[1:] if "=" not in word}
     proxy = switches & {"proxied", "unproxied"}
     found = {key: note[key] for key in ("comment", "tags") if note.get(key)}

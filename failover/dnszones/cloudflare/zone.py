@@ -10,8 +10,8 @@ from failover.dnszones.cloudflare.batch import AUTOMATIC_S, batch_of, kept_key, 
 from failover.dnszones.cloudflare.client import BURST, REQUESTS_PER_S, CloudflareClient
 from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints
-from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
-from failover.dnszones.http.rereading import RereadingZone, Rows
+from failover.dnszones.http.provider_records import LISTED, ProviderRecords, RecordKey
+from failover.dnszones.http.rereading import ProviderRows, RereadingZone
 from failover.dnszones.http.zone import MALFORMED, NEVER
 from failover.dnszones.live_check import right_problems
 from failover.dnszones.wire.names import absolute_name, canonical_record_set
@@ -112,8 +112,8 @@ class CloudflareZone(RereadingZone):
 
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
-    ) -> dict[Key, ProviderRecords]:
-        groups: dict[Key, list[Mapping[str, Any]]] = {}
+    ) -> dict[RecordKey, ProviderRecords]:
+        groups: dict[RecordKey, list[Mapping[str, Any]]] = {}
         for one in listed:
             name = absolute_name(one["name"]).to_text()
             if one["type"] in LISTED and (names is None or name in names):
@@ -126,7 +126,7 @@ class CloudflareZone(RereadingZone):
             name for (name, _), held in groups.items() if (held[0].get("settings") or {}).get("flatten_cname")
         }
         found = {
-            (name, kind): Rows(
+            (name, kind): ProviderRows(
                 name=name,
                 kind=kind,
                 ttl=self._ttl((name, kind), held),
@@ -139,11 +139,11 @@ class CloudflareZone(RereadingZone):
         for name, kind in (
             key for key in (*found, *self._listing.names) if key[0] in balanced and key[1] in WIRE_TYPES
         ):
-            absent = Rows(name=name, kind=kind, ttl=AUTOMATIC_S, values=("load balancer",)).listed()
+            absent = ProviderRows(name=name, kind=kind, ttl=AUTOMATIC_S, values=("load balancer",)).listed()
             found[name, kind] = replace(found.get((name, kind), absent), unwritable=BALANCED)
         return found
 
-    def _ttl(self, key: Key, held: Sequence[Mapping[str, Any]]) -> int:
+    def _ttl(self, key: RecordKey, held: Sequence[Mapping[str, Any]]) -> int:
         """That of the records that are not proxied. Proxied ones have the policy's: no repair could change their own."""
         named = self._listing.names.get(key)
         own = (seconds_of(one) for one in held if not one.get("proxied"))
@@ -239,7 +239,7 @@ class CloudflareZone(RereadingZone):
 
     # -- changing ------------------------------------------------------------------------------------------------------
 
-    def _readings(self, change: ZoneChange) -> list[list[Key]]:
+    def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
         """Also the remembered attributes, and the balancers unless they were just listed, or their last list has failed."""
         if (
             not self._balancers_unknown

@@ -16,7 +16,7 @@ ANSWERS_MAX = 64
 """Answers of the API that are kept between two questions, one for each set of names that a run waits for."""
 
 
-class Progress(Enum):
+class ChangeProgress(Enum):
     """What the provider says of a change that it has accepted. `UNKNOWN`: it has no such change, and may have lost it."""
 
     PENDING = "pending"
@@ -32,7 +32,7 @@ class ApiReadBack:
         provider: str,
         *,
         mono: Callable[[], float],
-        progress: Callable[[str], Awaitable[Progress]],
+        progress: Callable[[str], Awaitable[ChangeProgress]],
         read: Callable[[Sequence[RecordSet]], Awaitable[Sequence[RecordSet]]],
     ) -> None:
         self.change, self.changed_at = "", float("-inf")
@@ -64,8 +64,8 @@ class ApiReadBack:
         answer = partial(ServerAnswer, server=f"{self._provider} API", matches=False)
         compared, change = [item for item in wanted if item.weights or alone], self.change
         try:
-            progress = await self._progress(change) if change else Progress.SETTLED
-            compared = list(wanted) if progress is Progress.UNKNOWN else compared
+            progress = await self._progress(change) if change else ChangeProgress.SETTLED
+            compared = list(wanted) if progress is ChangeProgress.UNKNOWN else compared
             found = {item.key: item for item in await self._read(compared)} if compared else {}
         except TargetError as error:
             if compared:  # unknown counts as wrong: no name server can tell
@@ -80,7 +80,7 @@ class ApiReadBack:
             for item in compared
             if not _is_listed(item, found.get(item.key))
         ]
-        if progress is Progress.PENDING:
+        if progress is ChangeProgress.PENDING:
             return (
                 answer(
                     answered=True,
@@ -88,7 +88,7 @@ class ApiReadBack:
                     pending=True,
                 ),
             )
-        if progress is Progress.UNKNOWN and problems:
+        if progress is ChangeProgress.UNKNOWN and problems:
             return (
                 answer(
                     answered=True, detail="; ".join((f"it has lost change {change}", *problems)), lost=True

@@ -10,9 +10,15 @@ import dns.name
 from failover.dnszones.change_rules import FENCE_TTL_S
 from failover.dnszones.http.listing import Listed, memory_of, routing_records
 from failover.dnszones.http.moved_hints import MovedHints
-from failover.dnszones.http.provider_records import Key, ProviderRecords, fence_key
-from failover.dnszones.steering.memory import MEMORY_TTL_S, Line, lines_of_values, memory_key, txt_values
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey, fence_key
+from failover.dnszones.steering.memory import (
+    MEMORY_TTL_S,
+    RememberedValue,
+    lines_of_values,
+    memory_key,
+    txt_values,
+)
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
 from failover.dnszones.steering.switching import switched
 from failover.dnszones.wire.names import canonical_record_set, fence_rdata
 from failover.model.errors import Conflict
@@ -44,11 +50,11 @@ class ProviderObjects(ABC):
         """The object of a TXT record."""
 
     @abstractmethod
-    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+    def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
         """Gives routing records the weights or health checks of `records`, and leaves every other field as it is."""
 
 
-def keys_of(record_sets: Iterable[Key]) -> Iterator[Key]:
+def keys_of(record_sets: Iterable[RecordKey]) -> Iterator[RecordKey]:
     """The provider's records that belong to these record sets, with the TXT records that remember their weights."""
     for name, kind in record_sets:
         yield from (
@@ -63,8 +69,8 @@ def delta_of(
     *,
     objects: ProviderObjects,
     listed: Listed,
-    as_read: Callable[[Key], RecordSet | None],
-    checks: Checks,
+    as_read: Callable[[RecordKey], RecordSet | None],
+    checks: HealthCheckIds,
     apex: dns.name.Name,
 ) -> Delta:
     """Deletes what was read last (`listed`), or what we would have written.
@@ -96,8 +102,8 @@ def _of_record_set(
     item: RecordChange,
     objects: ProviderObjects,
     listed: Listed,
-    as_read: Callable[[Key], RecordSet | None],
-    checks: Checks,
+    as_read: Callable[[RecordKey], RecordSet | None],
+    checks: HealthCheckIds,
 ) -> Iterator[Delta]:
     after, before = canonical_record_set(item.after), item.before and canonical_record_set(item.before)
     read = as_read(after.key)
@@ -105,7 +111,7 @@ def _of_record_set(
     if before is not None and not known and (before.steered or before.resting):
         raise Conflict(f"{after.label} is not as it was read")
     memory = memory_of(after.key, listed) if known and before and before.weights else {}
-    lines: Sequence[Line]
+    lines: Sequence[RememberedValue]
     if after.steered:
         found = switched(after, routing_records(after.name, listed), memory, checks.off)
         held = (listed.get((after.name, kind)) for kind in WIRE_TYPES)

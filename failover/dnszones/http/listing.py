@@ -3,16 +3,16 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from failover.dnszones.http.provider_records import Key, ProviderRecords
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
 from failover.dnszones.neighbours import delegation_of, owner_sentences
 from failover.dnszones.steering.members import Steering, endpoints_of, steered_set, steerings_of
 from failover.dnszones.steering.memory import Memory, memory_key, parse_memory, resting_values, unreadable
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord, endpoint_key
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, RecordSet, RecordType
 from failover.model.zones import DNSName
 
-Listed = Mapping[Key, ProviderRecords]
+Listed = Mapping[RecordKey, ProviderRecords]
 HOPS_MAX = 2
 
 
@@ -21,13 +21,13 @@ def routing_records(name: str, listed: Listed) -> list[RoutingRecord]:
     return [one for kind in WIRE_TYPES if (name, kind) in listed for one in listed[name, kind].routed]
 
 
-def memory_of(key: Key, listed: Listed) -> Memory:
+def memory_of(key: RecordKey, listed: Listed) -> Memory:
     """What the zone remembers of a record set. Raises ValueError."""
     held = listed.get(memory_key(*key))
     return parse_memory(held.values if held is not None else ())
 
 
-def obstacles_of(names: Mapping[Key, DNSName], zone: Listed, apex: str) -> dict[str, str]:
+def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) -> dict[str, str]:
     """Why steered names cannot be changed, as far as only the `zone` as a whole shows it."""
     steered = {one.name: one for one in names.values() if one.steered}
     values = {key: item.values for key, item in zone.items()}
@@ -64,17 +64,17 @@ def with_names_of(zone: Listed, endpoints: Mapping[str, tuple[str, ...]]) -> dic
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Listing:
+class ListedNames:
     """What the policy says of one zone's names. `others`: for a steered name that has left the policy."""
 
     others: Steering
-    names: Mapping[Key, DNSName] = field(default_factory=dict)
+    names: Mapping[RecordKey, DNSName] = field(default_factory=dict)
     steerings: Mapping[str, Steering] = field(default_factory=dict)
     endpoints: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Those of the policy, without the zone's names."""
 
     @classmethod
-    def of(cls, policy: Policy, zone: str) -> "Listing":
+    def of(cls, policy: Policy, zone: str) -> "ListedNames":
         names = (name for application in policy.applications for name in application.dns if name.zone == zone)
         return cls(
             others=Steering(zone=zone, endpoints=endpoints_of(policy)),
@@ -83,7 +83,7 @@ class Listing:
             endpoints=endpoints_of(policy),
         )
 
-    def through(self, zone: Listed) -> "Listing":
+    def through(self, zone: Listed) -> "ListedNames":
         """The same, where members may also lead to a cluster by another name of this `zone`."""
         endpoints = with_names_of(zone, self.endpoints) if self.steerings else self.endpoints
         return replace(
@@ -92,7 +92,9 @@ class Listing:
             steerings={name: replace(one, endpoints=endpoints) for name, one in self.steerings.items()},
         )
 
-    def record_set(self, key: Key, listed: Listed, checks: Checks, obstacle: str = "") -> RecordSet | None:
+    def record_set(
+        self, key: RecordKey, listed: Listed, checks: HealthCheckIds, obstacle: str = ""
+    ) -> RecordSet | None:
         """None if the name has no such records."""
         name, kind = key
         if kind == RecordType.STEERED:
@@ -118,7 +120,7 @@ class Listing:
             return replace(found, unwritable=why)
         return found
 
-    def _in_place_of_cname(self, key: Key, listed: Listed) -> RecordSet | None:
+    def _in_place_of_cname(self, key: RecordKey, listed: Listed) -> RecordSet | None:
         """Addresses and aliases that stand where the policy wants a CNAME."""
         records = routing_records(key[0], listed)
         if key not in self.names or key[1] != RecordType.CNAME or not records:

@@ -7,7 +7,7 @@ import dns.rdatatype
 
 from failover.dnszones.http.delta import keys_of
 from failover.dnszones.http.listing import Listed
-from failover.dnszones.http.provider_records import Key, fence_key
+from failover.dnszones.http.provider_records import RecordKey, fence_key
 from failover.dnszones.live_check import check_expiry, check_names, check_servers, right_problems
 from failover.dnszones.neighbours import Around, findings
 from failover.dnszones.readback.delegated_servers import DelegatedServers
@@ -19,7 +19,7 @@ from failover.model.inventory import RightProblem
 from failover.model.records import Quota, RecordSet, RecordType, ZoneState
 from failover.model.zones import Zone
 
-Read = Callable[[Sequence[RecordSet | tuple[str, str]], Sequence[ApplicationName]], Awaitable[ZoneState]]
+ReadZone = Callable[[Sequence[RecordSet | tuple[str, str]], Sequence[ApplicationName]], Awaitable[ZoneState]]
 Describe = Callable[[], Awaitable[tuple[tuple[str, ...], tuple[str, ...]]]]
 
 QUOTA_WARNING = 0.8
@@ -33,13 +33,13 @@ async def check_zone(
     zone: Zone,
     names: Sequence[tuple[str, str]],
     *,
-    read: Read,
+    read: ReadZone,
     describe: Describe,
     is_private: Callable[[], bool],
     quotas: Callable[[], Awaitable[tuple[Quota, ...]]],
     delegated: DelegatedServers,
     list_all: Callable[[], Awaitable[Listed]],
-    locked: Callable[[Collection[Key]], Awaitable[list[str]]],
+    locked: Callable[[Collection[RecordKey]], Awaitable[list[str]]],
     around: Around,
 ) -> tuple[RightProblem, ...]:
     """Every problem that can be found now. Never raises TargetError."""
@@ -87,7 +87,7 @@ async def _check_quotas(quotas: Callable[[], Awaitable[tuple[Quota, ...]]]) -> l
         return [f"the zone's quota could not be read: {error}"]
 
 
-async def _addresses_in(zone: Zone, read: Read, name: str) -> set[str]:
+async def _addresses_in(zone: Zone, read: ReadZone, name: str) -> set[str]:
     """The addresses of a name server that the zone itself holds; none for a server outside the zone."""
     if not absolute_name(name).is_subdomain(absolute_name(zone.apex)):
         return set()

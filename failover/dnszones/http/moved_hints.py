@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from failover.dnszones.address_hints import HINTS, HTTPS, with_addresses
-from failover.dnszones.http.provider_records import Key, ProviderRecords
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
 from failover.dnszones.wire.names import canonical_record_set
 from failover.model.records import ZoneChange
 
@@ -14,8 +14,8 @@ from failover.model.records import ZoneChange
 class MovedHints:
     """`held`: the HTTPS records at the changed names as they are, `moved`: those of them that change, as they will be."""
 
-    held: Mapping[Key, ProviderRecords] = field(default_factory=dict)
-    moved: Mapping[Key, ProviderRecords] = field(default_factory=dict)
+    held: Mapping[RecordKey, ProviderRecords] = field(default_factory=dict)
+    moved: Mapping[RecordKey, ProviderRecords] = field(default_factory=dict)
 
     @property
     def deletions(self) -> list[Any]:
@@ -26,7 +26,7 @@ class MovedHints:
         return [raw for item in self.moved.values() for raw in item.raw]
 
     @property
-    def after(self) -> dict[Key, ProviderRecords]:
+    def after(self) -> dict[RecordKey, ProviderRecords]:
         """All of them after the change."""
         return {**self.held, **self.moved}
 
@@ -36,12 +36,12 @@ NO_HINTS = MovedHints()
 
 def hints_of(
     change: ZoneChange,
-    last_read: Mapping[Key, ProviderRecords],
+    last_read: Mapping[RecordKey, ProviderRecords],
     with_values: Callable[[Any, Sequence[str]], Any],
 ) -> MovedHints:
     """The hints that a change of addresses takes along. A name that did not exist has none that were meant for us."""
-    held: dict[Key, ProviderRecords] = {}
-    moved: dict[Key, ProviderRecords] = {}
+    held: dict[RecordKey, ProviderRecords] = {}
+    moved: dict[RecordKey, ProviderRecords] = {}
     for item in change.changes:
         after = canonical_record_set(item.after)
         key = (after.name, HTTPS)

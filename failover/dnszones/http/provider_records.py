@@ -18,7 +18,7 @@ from failover.model.errors import TargetError
 from failover.model.ids import ApplicationName
 from failover.model.records import WIRE_TYPES, FenceRecord, RecordSet, RecordType
 
-Key = tuple[str, str]
+RecordKey = tuple[str, str]
 
 LISTED = frozenset({*WIRE_TYPES, "TXT", HTTPS, "SVCB", "NS"})
 """Types of records that matter: ours, fences and marks, and what else decides where clients go."""
@@ -95,7 +95,7 @@ def _text(record_set: RecordSet, index: int) -> str:
 
 
 def fences_of(
-    listed: Mapping[Key, ProviderRecords], applications: Sequence[ApplicationName], apex: dns.name.Name
+    listed: Mapping[RecordKey, ProviderRecords], applications: Sequence[ApplicationName], apex: dns.name.Name
 ) -> tuple[FenceRecord, ...]:
     """The existing fences of these applications."""
     found = []
@@ -106,6 +106,6 @@ def fences_of(
     return tuple(found)
 
 
-def fence_key(application: ApplicationName, apex: dns.name.Name) -> Key:
+def fence_key(application: ApplicationName, apex: dns.name.Name) -> RecordKey:
     """The name and type of an application's fence."""
     return fence_name(application, apex).to_text(), "TXT"

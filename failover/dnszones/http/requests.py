@@ -19,7 +19,7 @@ _PAID: ContextVar[list[AccountBudget] | None] = ContextVar("paid", default=None)
 Answer = TypeVar("Answer")
 
 
-class Requests:
+class ZoneRequests:
     """The requests of one zone. `rate` and `burst`: what the provider allows an account, unless the policy says more."""
 
     def __init__(self, entry: Zone, *, rate: float, burst: float) -> None:

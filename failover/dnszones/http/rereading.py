@@ -4,9 +4,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from failover.dnszones.http.api_readback import Progress
+from failover.dnszones.http.api_readback import ChangeProgress
 from failover.dnszones.http.delta import Delta
-from failover.dnszones.http.provider_records import Key, ProviderRecords, fence_key, fences_of
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey, fence_key, fences_of
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.wire.names import canonical_record_set
@@ -17,7 +17,7 @@ from failover.model.records import WIRE_TYPES, RecordChange, RecordSet, ZoneChan
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rows:
+class ProviderRows:
     """The records of one name and type, with `values` as in a zone file. `held`: the provider's objects, if they were read."""
 
     name: str
@@ -38,7 +38,7 @@ class Rows:
         )
 
 
-def moves_of(delta: Delta) -> Iterator[tuple[Rows | None, Rows | None]]:
+def moves_of(delta: Delta) -> Iterator[tuple[ProviderRows | None, ProviderRows | None]]:
     """(old, new) for each name and type. Raises Conflict for an old one that was not read."""
     old, new = ({(one.name, one.kind): one for one in side} for side in (delta.deletions, delta.additions))
     for key in {**new, **old}:
@@ -48,7 +48,7 @@ def moves_of(delta: Delta) -> Iterator[tuple[Rows | None, Rows | None]]:
 
 
 class RereadingZone(ProviderZone):
-    """Reads the fence and the records again right before each change. Its objects are `Rows`.
+    """Reads the fence and the records again right before each change. Its objects are `ProviderRows`.
 
     `rereads`: a selftest sets it to False, so that only the provider can refuse a stale change.
     """
@@ -59,7 +59,7 @@ class RereadingZone(ProviderZone):
         self._require_valid(permit)
         self._refuse_oversize(change, Delta())
         if self.rereads:
-            readings, found = self._readings(change), dict[Key, ProviderRecords]()
+            readings, found = self._readings(change), dict[RecordKey, ProviderRecords]()
             for keys in readings:
                 found |= await self._fetch(keys, urgent=True)
             names = {name for keys in readings for name, _ in keys}
@@ -67,7 +67,7 @@ class RereadingZone(ProviderZone):
             self._last_read |= {key: one for key, one in found.items() if key[0] in names}
         await super()._change_once(permit, self._compared(change), with_hints=with_hints)
 
-    def _readings(self, change: ZoneChange) -> list[list[Key]]:
+    def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
         """The fence, then the records: a change that lands after the first reading replaces the fence."""
         records = [canonical_record_set(item.after).key for item in change.changes]
         return [[fence_key(change.application, self._apex)], records]
@@ -98,20 +98,20 @@ class RereadingZone(ProviderZone):
 
     def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
         name, kind = record_set.key
-        return (Rows(name=name, kind=kind, ttl=record_set.ttl, values=record_set.values),)
+        return (ProviderRows(name=name, kind=kind, ttl=record_set.ttl, values=record_set.values),)
 
     def with_values(self, held: Any, values: Sequence[str]) -> Any:
         return replace(held, values=tuple(values))
 
     def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
-        return Rows(name=name, kind="TXT", ttl=ttl, values=tuple(values))
+        return ProviderRows(name=name, kind="TXT", ttl=ttl, values=tuple(values))
 
-    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+    def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
         raise Rejected(f"{self.where}: {self.entry.provider} has no routing records", target=self.name)
 
-    def _progress(self, change: str) -> Progress:
+    def _progress(self, change: str) -> ChangeProgress:
         """These providers tell nothing about a change after they have accepted it."""
-        return Progress.SETTLED
+        return ChangeProgress.SETTLED
 
 
 def txt_value(strings: Sequence[str]) -> str:

@@ -6,7 +6,7 @@ from functools import partial
 
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.http.delta import Delta
-from failover.dnszones.http.provider_records import Key, ProviderRecords, fence_key, fences_of
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey, fence_key, fences_of
 from failover.model.permit import Permit
 from failover.model.records import FenceRecord
 from failover.model.scratch_names import SCRATCH
@@ -16,13 +16,15 @@ class ScratchRemoval(ZoneAdapter):
     """A part of `ProviderZone`, which has the requests."""
 
     @abstractmethod
-    async def _fetch(self, keys: Sequence[Key], *, urgent: bool) -> dict[Key, ProviderRecords]: ...
+    async def _fetch(
+        self, keys: Sequence[RecordKey], *, urgent: bool
+    ) -> dict[RecordKey, ProviderRecords]: ...
 
     @abstractmethod
     async def _submit_patiently(self, delta: Delta, require_permit: Callable[[], None]) -> str: ...
 
-    async def _remove(self, permit: Permit, keys: Sequence[Key], fence: FenceRecord | None) -> int:
-        held: dict[Key, ProviderRecords] = {}
+    async def _remove(self, permit: Permit, keys: Sequence[RecordKey], fence: FenceRecord | None) -> int:
+        held: dict[RecordKey, ProviderRecords] = {}
         for key in (*keys, fence_key(SCRATCH, self._apex)):
             if found := (await self._fetch([key], urgent=False)).get(key):
                 held[key] = found

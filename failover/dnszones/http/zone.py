@@ -17,26 +17,26 @@ from typing import Any
 from failover.dnszones.address_hints import HTTPS
 from failover.dnszones.change_rules import refuse_unsafe_change
 from failover.dnszones.conflicts import Unexplained
-from failover.dnszones.http.api_readback import ApiReadBack, Progress
+from failover.dnszones.http.api_readback import ApiReadBack, ChangeProgress
 from failover.dnszones.http.delta import Delta, ProviderObjects, delta_of, keys_of
 from failover.dnszones.http.last_check import LastCheck
-from failover.dnszones.http.listing import Listed, Listing, obstacles_of, routing_records
+from failover.dnszones.http.listing import Listed, ListedNames, obstacles_of, routing_records
 from failover.dnszones.http.live_check import ADDRESSES, check_zone
 from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints, hints_of
 from failover.dnszones.http.provider_records import (
-    Key,
     ProviderRecords,
+    RecordKey,
     fence_key,
     fences_of,
 )
-from failover.dnszones.http.requests import Answer, Requests
+from failover.dnszones.http.requests import Answer, ZoneRequests
 from failover.dnszones.http.scratch_removal import ScratchRemoval
 from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.authoritative import verify_server
-from failover.dnszones.readback.delegated_servers import Published
+from failover.dnszones.readback.delegated_servers import PublishedServers
 from failover.dnszones.steering.members import Steering
 from failover.dnszones.steering.memory import memory_key
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type
 from failover.model.addresses import is_address
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Throttled, Unavailable
@@ -55,7 +55,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 MALFORMED = (KeyError, IndexError, TypeError, ValueError, AttributeError)
 """Errors of taking apart an answer that is valid JSON or XML but not what the API documents."""
@@ -93,15 +93,15 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
 
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)
-        self._requests = Requests(zone, rate=self.requests_per_s, burst=self.burst)
+        self._requests = ZoneRequests(zone, rate=self.requests_per_s, burst=self.burst)
         self._last_check = LastCheck()
         self._writing = asyncio.Lock()
-        self._last_read: dict[Key, ProviderRecords] = {}
+        self._last_read: dict[RecordKey, ProviderRecords] = {}
         self._changes = 0
-        self._owners: dict[Key, ApplicationName] = {}
+        self._owners: dict[RecordKey, ApplicationName] = {}
         self._fences: dict[ApplicationName, FenceRecord] = {}
-        self._listing = Listing(others=Steering(zone=zone.name))
-        self._checks_read = Checks()
+        self._listing = ListedNames(others=Steering(zone=zone.name))
+        self._checks_read = HealthCheckIds()
         self._obstacles: dict[str, str] = {}
         self._obstacles_at = NEVER
         self._api = ApiReadBack(
@@ -114,7 +114,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     def follow(self, policy: Policy) -> None:
         """Also follow its steered names."""
         super().follow(policy)
-        listing = Listing.of(policy, self.name)
+        listing = ListedNames.of(policy, self.name)
         if (listing.names, listing.endpoints) != (self._listing.names, self._listing.endpoints):
             self._listing, self._obstacles_at = listing, NEVER
 
@@ -127,7 +127,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     @abstractmethod
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
-    ) -> dict[Key, ProviderRecords]:
+    ) -> dict[RecordKey, ProviderRecords]:
         """The listed objects of these names, or of all, by name and type: those of the types in LISTED."""
 
     async def _read_checks_of(self, records: Sequence[RoutingRecord], *, urgent: bool) -> None:
@@ -151,10 +151,10 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         """
 
     @abstractmethod
-    def _progress(self, change: str) -> Progress:
+    def _progress(self, change: str) -> ChangeProgress:
         """Whether the provider says that its name servers have the change. That is no proof: they are asked as well."""
 
-    async def _locked(self, keys: Collection[Key]) -> list[str]:
+    async def _locked(self, keys: Collection[RecordKey]) -> list[str]:
         """A sentence for each of these record sets that the provider has locked against changes. Raises TargetError."""
         return []
 
@@ -291,7 +291,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         owners = dict.fromkeys(self._owners[item.key] for item in wanted if item.key in self._owners)
         fences = tuple(self._fences[item] for item in owners if item in self._fences)
 
-        async def ask(server: NameServer, own: bool) -> ServerAnswer:
+        async def ask(server: ZoneServer, own: bool) -> ServerAnswer:
             return await verify_server(
                 server,
                 [item for item in wanted if not item.steered],
@@ -331,7 +331,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         self._listing, self._obstacles_at = self._listing.through(listed), self._mono()
         return listed
 
-    async def checks_of(self, records: Sequence[RoutingRecord]) -> Checks:
+    async def checks_of(self, records: Sequence[RoutingRecord]) -> HealthCheckIds:
         """The account's health checks, as far as these records need them. Never raises TargetError."""
         await self._read_checks_of(records, urgent=False)
         return self._checks_read
@@ -356,7 +356,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
-    async def _fetch(self, keys: Sequence[Key], *, urgent: bool) -> dict[Key, ProviderRecords]:
+    async def _fetch(self, keys: Sequence[RecordKey], *, urgent: bool) -> dict[RecordKey, ProviderRecords]:
         """The provider's records of these names. Raises Unavailable for an answer that the API does not document.
 
         A record set without values cannot exist: such an answer is an error, and never read as "no records".
@@ -388,7 +388,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
                 await self.list_all(urgent=urgent)
         return found
 
-    def _record_sets(self, asked: Sequence[Key], listed: Listed) -> tuple[RecordSet, ...]:
+    def _record_sets(self, asked: Sequence[RecordKey], listed: Listed) -> tuple[RecordSet, ...]:
         """The existing record sets among those asked for, and each CNAME in the place of one."""
         keys = {
             *asked,
@@ -412,7 +412,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
             raise Rejected(f"{self.where}: {name} lies outside {self.entry.apex}", target=self.name)
         return absolute.to_text()
 
-    async def _published(self) -> Published:
+    async def _published(self) -> PublishedServers:
         """The name servers that the provider assigned, with those of their addresses that the zone itself holds."""
         urgent = self._is_urgent()
         try:
@@ -426,10 +426,13 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         for item in (await self._fetch(keys, urgent=urgent) if keys else {}).values():
             if item.kind in ADDRESSES:
                 addresses[item.name] |= {value for value in item.values if is_address(value)}
-        return Published(addresses=addresses, own=True)
+        return PublishedServers(addresses=addresses, own=True)
 
     def _remember_fences(
-        self, keys: Iterable[Key], applications: Iterable[ApplicationName], fences: Iterable[FenceRecord]
+        self,
+        keys: Iterable[RecordKey],
+        applications: Iterable[ApplicationName],
+        fences: Iterable[FenceRecord],
     ) -> None:
         """Remember these applications' present fences, and that the record sets belong to the first of them."""
         applications = tuple(applications)
@@ -478,7 +481,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
             apex=self._apex,
         )
 
-    def _as_read(self, key: Key, listed: Listed | None = None) -> RecordSet | None:
+    def _as_read(self, key: RecordKey, listed: Listed | None = None) -> RecordSet | None:
         """A record set among these records, or those that were read last."""
         obstacle = self._obstacles.get(key[0], "")
         return self._listing.record_set(

@@ -16,12 +16,12 @@ import dns.tsig
 from failover.dnszones.readback.fast_answer import QuickQuestion
 from failover.dnszones.wire.answers import WIRE_ERRORS, read_found
 from failover.dnszones.wire.names import absolute_name, fence_name, fence_of, rdata_type, record_set_of
-from failover.dnszones.wire.tcp import Connection, open_connection
+from failover.dnszones.wire.tcp import DnsConnection, open_connection
 from failover.dnszones.wire.udp import Datagrams, open_datagrams
 from failover.model.errors import TargetError
 from failover.model.fences import fence_text
 from failover.model.records import FenceRecord, RecordSet, ServerAnswer
-from failover.model.zones import NameServer
+from failover.model.zones import ZoneServer
 
 PARALLEL_PER_SERVER = 64
 WEIGHTED_QUESTIONS = 6
@@ -45,7 +45,7 @@ class Silent(Exception):
 
 
 async def verify_server(
-    server: NameServer,
+    server: ZoneServer,
     wanted: Sequence[RecordSet],
     apex: dns.name.Name,
     *,
@@ -191,13 +191,13 @@ def serial_before(serial: int, other: int) -> bool:
 class Asker:
     """Asks one server. Each question may take `timeout_s`, and all together `OVERALL_TIMEOUTS` times as long."""
 
-    def __init__(self, server: NameServer, *, timeout_s: float) -> None:
+    def __init__(self, server: ZoneServer, *, timeout_s: float) -> None:
         self.target = f"name server {server.address} port {server.port}"
         self._server = server
         self._timeout_s = timeout_s
         self._deadline = asyncio.get_running_loop().time() + timeout_s * OVERALL_TIMEOUTS
         self._udp: Datagrams | None = None
-        self._tcp: Connection | None = None
+        self._tcp: DnsConnection | None = None
         self._opening = asyncio.Lock()
 
     async def ask(

@@ -15,7 +15,7 @@ from failover.dnszones.readback.delegation import DNS_PORT, Delegation, servers_
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import TargetError
 from failover.model.records import ServerAnswer
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 FOUND_FOR_S = 300.0
 """How long a found delegation is used. People change it rarely."""
@@ -27,7 +27,7 @@ SEARCH_TIMEOUTS = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Published:
+class PublishedServers:
     """The zone's own name servers, with those of their addresses that the zone itself holds.
 
     `own`: they all belong to this provider, as its API says. NS records may name several providers' servers.
@@ -48,7 +48,7 @@ class DelegatedServers:
     """The unlisted servers of one zone. `port`: where they and the parent's servers are asked."""
 
     def __init__(
-        self, zone: Zone, *, mono: Callable[[], float], published: Callable[[], Awaitable[Published]]
+        self, zone: Zone, *, mono: Callable[[], float], published: Callable[[], Awaitable[PublishedServers]]
     ) -> None:
         self.port = DNS_PORT
         self._zone = zone
@@ -71,7 +71,7 @@ class DelegatedServers:
         self._of_other_providers = frozenset(item.address for zone in zones for item in zone.authoritative)
 
     async def answers(
-        self, ask: Callable[[NameServer, bool], Awaitable[ServerAnswer]]
+        self, ask: Callable[[ZoneServer, bool], Awaitable[ServerAnswer]]
     ) -> tuple[ServerAnswer, ...]:
         """Their answers, by name. `ask(server, own)`: `own` is False for a server that may be another provider's."""
         await self._search()
@@ -133,14 +133,14 @@ class DelegatedServers:
         return tuple(targets.values())
 
     async def _answer(
-        self, target: _Target, ask: Callable[[NameServer, bool], Awaitable[ServerAnswer]]
+        self, target: _Target, ask: Callable[[ZoneServer, bool], Awaitable[ServerAnswer]]
     ) -> ServerAnswer:
         if not target.address:
             return _unknown(
                 target.name,
                 "clients are sent to this name server, and the policy's resolvers find no address for it",
             )
-        answer = await ask(NameServer(address=target.address, port=self.port), not target.foreign)
+        answer = await ask(ZoneServer(address=target.address, port=self.port), not target.foreign)
         answer = replace(answer, server=f"{answer.server}, {target.name}", delegated=True)
         if answer.answered and answer.serial is None:
             return replace(answer, answered=False, detail=f"lame: {answer.detail}")

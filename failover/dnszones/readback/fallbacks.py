@@ -17,23 +17,23 @@ import dns.rdatatype
 from failover.dnszones.steering.routing_records import endpoint_key
 from failover.model.members import Fallback, MemberRecord
 from failover.model.records import RecordSet, RecordType
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 QUESTIONS = 32
 """For each type, divided among the servers. Every answer holds one member, and those that Route 53 falls back to share equally."""
 
-Values = frozenset[str]
+AnsweredValues = frozenset[str]
 
 
 async def fallbacks(
-    zone: Zone, servers: Sequence[NameServer], record_sets: Sequence[RecordSet]
+    zone: Zone, servers: Sequence[ZoneServer], record_sets: Sequence[RecordSet]
 ) -> tuple[Fallback, ...]:
     """The members of clusters that `servers` answer with, and should not; also those of which that is unknown. Never raises."""
     found = await asyncio.gather(*(_of_name(zone, servers, held) for held in record_sets if held.steered))
     return tuple(one for some in found for one in some)
 
 
-async def _of_name(zone: Zone, servers: Sequence[NameServer], held: RecordSet) -> list[Fallback]:
+async def _of_name(zone: Zone, servers: Sequence[ZoneServer], held: RecordSet) -> list[Fallback]:
     idle = [one for one in held.members if not one.foreign and one.value not in held.answered]
     if not idle or not held.answered:
         return []
@@ -75,14 +75,14 @@ async def _of_name(zone: Zone, servers: Sequence[NameServer], held: RecordSet) -
     return found
 
 
-async def _answers(zone: Zone, server: NameServer, name: str, kind: str, times: int) -> Values | None:
+async def _answers(zone: Zone, server: ZoneServer, name: str, kind: str, times: int) -> AnsweredValues | None:
     """Every value of several answers; None without any."""
     found = await asyncio.gather(*(_ask(zone, server, name, kind) for _ in range(times)))
     given = [one for one in found if one is not None]
     return frozenset().union(*given) if given else None
 
 
-async def _values(zone: Zone, record: MemberRecord) -> Values | None:
+async def _values(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
     """The values by which an answer shows this record; None if an alias's target cannot be resolved."""
     if not record.alias:
         return frozenset(map(endpoint_key, record.targets))
@@ -92,7 +92,7 @@ async def _values(zone: Zone, record: MemberRecord) -> Values | None:
     return None if zone.resolvers else await _resolve(zone, record)
 
 
-async def _ask(zone: Zone, server: NameServer, name: str, kind: str) -> Values | None:
+async def _ask(zone: Zone, server: ZoneServer, name: str, kind: str) -> AnsweredValues | None:
     try:
         answer, _ = await dns.asyncquery.udp_with_fallback(
             dns.message.make_query(name, kind), server.address, port=server.port, timeout=zone.timeout_s
@@ -107,7 +107,7 @@ async def _ask(zone: Zone, server: NameServer, name: str, kind: str) -> Values |
     )
 
 
-async def _resolve(zone: Zone, record: MemberRecord) -> Values | None:
+async def _resolve(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
     """By this machine's resolver."""
     family = socket.AF_INET6 if record.record_type == RecordType.AAAA else socket.AF_INET
     try:

@@ -13,7 +13,7 @@ import dns.rrset
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type, record_set_of
 from failover.model.records import RecordSet, ServerAnswer
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 
 async def resolver_answers(zone: Zone, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -22,7 +22,7 @@ async def resolver_answers(zone: Zone, record_sets: Sequence[RecordSet]) -> tupl
     return tuple(await asyncio.gather(*(_ask_all(zone, resolver, wanted) for resolver in zone.resolvers)))
 
 
-async def _ask_all(zone: Zone, resolver: NameServer, wanted: Sequence[RecordSet]) -> ServerAnswer:
+async def _ask_all(zone: Zone, resolver: ZoneServer, wanted: Sequence[RecordSet]) -> ServerAnswer:
     server = f"resolver {resolver.address} port {resolver.port}"
     try:
         found = await asyncio.gather(*(_ask(zone, resolver, item) for item in wanted))
@@ -35,7 +35,7 @@ async def _ask_all(zone: Zone, resolver: NameServer, wanted: Sequence[RecordSet]
     return ServerAnswer(server=server, answered=True, matches=not differences, detail=detail)
 
 
-async def _ask(zone: Zone, resolver: NameServer, wanted: RecordSet) -> str:
+async def _ask(zone: Zone, resolver: ZoneServer, wanted: RecordSet) -> str:
     name = absolute_name(wanted.name)
     kind = rdata_type(wanted.members[0].records[0].record_type if wanted.steered else wanted.record_type)
     question = dns.message.make_query(name, kind)

@@ -12,7 +12,7 @@ import dns.update
 
 from failover.dnszones.address_hints import HTTPS
 from failover.dnszones.live_check import Question, check_expiry, check_names, check_servers, right_problems
-from failover.dnszones.neighbours import Around, Key, Records, findings, questions
+from failover.dnszones.neighbours import Around, RecordKey, RecordValues, findings, questions
 from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.readback.delegation import compare_name_servers
 from failover.dnszones.wire.answers import Found, refused_update
@@ -21,8 +21,8 @@ from failover.model.errors import TargetError
 from failover.model.inventory import RightProblem
 from failover.model.zones import Zone
 
-Ask = Callable[[dns.name.Name, dns.rdatatype.RdataType], Awaitable[Found]]
-LookUp = Callable[[Sequence[Question]], Awaitable[Sequence[Found | TargetError]]]
+AskServer = Callable[[dns.name.Name, dns.rdatatype.RdataType], Awaitable[Found]]
+AskMany = Callable[[Sequence[Question]], Awaitable[Sequence[Found | TargetError]]]
 Exchange = Callable[[dns.message.Message], Awaitable[dns.message.Message]]
 
 NAMED_MAX = 20
@@ -44,8 +44,8 @@ async def check_zone(
     zone: Zone,
     names: Sequence[tuple[str, str]],
     *,
-    ask: Ask,
-    look_up: LookUp,
+    ask: AskServer,
+    look_up: AskMany,
     exchange: Exchange,
     delegated: DelegatedServers,
     around: Around,
@@ -76,7 +76,7 @@ async def check_zone(
     return right_problems(zone, problems, warnings)
 
 
-async def _check_places(names: Sequence[Question], look_up: LookUp) -> list[str]:
+async def _check_places(names: Sequence[Question], look_up: AskMany) -> list[str]:
     """Names that belong to another zone, or where a CNAME is in the way."""
     problems = []
     for (name, kind), result in zip(names, await look_up(names), strict=True):
@@ -133,7 +133,7 @@ async def _may_update(apex: dns.name.Name, names: Sequence[Question], exchange: 
     return answer.rcode() not in (dns.rcode.REFUSED, dns.rcode.NOTAUTH, dns.rcode.NOTZONE)
 
 
-async def _check_name_servers(zone: Zone, apex: dns.name.Name, ask: Ask) -> list[str]:
+async def _check_name_servers(zone: Zone, apex: dns.name.Name, ask: AskServer) -> list[str]:
     """Warnings about name servers that clients may ask and that are not under `authoritative`."""
     try:
         found = await ask(apex, dns.rdatatype.NS)
@@ -156,14 +156,14 @@ async def _check_name_servers(zone: Zone, apex: dns.name.Name, ask: Ask) -> list
 
 
 async def _neighbours(
-    names: Sequence[Key], apex: dns.name.Name, look_up: LookUp, exchange: Exchange
-) -> Records:
+    names: Sequence[RecordKey], apex: dns.name.Name, look_up: AskMany, exchange: Exchange
+) -> RecordValues:
     """The records around these names. What cannot be read is left out: `_check_places` tells why."""
     asked = [
         (absolute_name(name), dns.rdatatype.from_text(kind))
         for name, kind in questions(names, apex.to_text())
     ]
-    found: dict[Key, tuple[str, ...]] = {}
+    found: dict[RecordKey, tuple[str, ...]] = {}
     for result in await look_up(await _existing(asked, apex, exchange)):
         if isinstance(result, Found) and result.rrset is not None:
             owner, kind = (
@@ -193,7 +193,7 @@ async def _existing(asked: Sequence[Question], apex: dns.name.Name, exchange: Ex
 
 
 async def _check_hints(
-    names: Sequence[Key], records: Records, apex: dns.name.Name, exchange: Exchange
+    names: Sequence[RecordKey], records: RecordValues, apex: dns.name.Name, exchange: Exchange
 ) -> list[str]:
     """Address hints that a failover cannot take along, because the key may not change HTTPS records."""
     hinted = [name for name in dict(names) if "hint=" in " ".join(records.get((name, HTTPS), ()))]

@@ -32,7 +32,7 @@ ATOMIC_NAMES = CAPABILITIES["rfc2136"].atomic_names
 """Names that fit one message for certain, with old and new record sets and the fence: 64 KiB over TCP (measured)."""
 
 
-class MovedHints(NamedTuple):
+class HintUpdate(NamedTuple):
     """An HTTPS RRset whose address hints change."""
 
     before: dns.rrset.RRset
@@ -49,7 +49,7 @@ def build_assertion(zone: Zone, change: ZoneChange) -> dns.update.UpdateMessage:
     return message
 
 
-def moved_hints(change: ZoneChange, held: Sequence[dns.rrset.RRset]) -> tuple[MovedHints, ...]:
+def moved_hints(change: ZoneChange, held: Sequence[dns.rrset.RRset]) -> tuple[HintUpdate, ...]:
     """Those of the HTTPS RRsets whose address hints change with the addresses beside them."""
     moved = []
     for rrset in held:
@@ -60,13 +60,13 @@ def moved_hints(change: ZoneChange, held: Sequence[dns.rrset.RRset]) -> tuple[Mo
         if after != before:
             rdatas = [dns.rdata.from_text(rrset.rdclass, rrset.rdtype, text) for text in after]
             moved.append(
-                MovedHints(before=rrset, after=dns.rrset.from_rdata_list(rrset.name, rrset.ttl, rdatas))
+                HintUpdate(before=rrset, after=dns.rrset.from_rdata_list(rrset.name, rrset.ttl, rdatas))
             )
     return tuple(moved)
 
 
 def build_update(
-    zone: Zone, change: ZoneChange, hints: Sequence[MovedHints] = ()
+    zone: Zone, change: ZoneChange, hints: Sequence[HintUpdate] = ()
 ) -> dns.update.UpdateMessage:
     """The unsigned message of a change.
 

@@ -19,13 +19,13 @@ from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import HINTS
 from failover.dnszones.change_rules import refuse_unsafe_change
 from failover.dnszones.readback.authoritative import verify_server
-from failover.dnszones.readback.delegated_servers import Published
+from failover.dnszones.readback.delegated_servers import PublishedServers
 from failover.dnszones.readback.delegation import TYPES
 from failover.dnszones.rfc2136.live_check import check_zone
 from failover.dnszones.rfc2136.own_records import OwnRecords, Question
 from failover.dnszones.rfc2136.tsig_key import load_key
 from failover.dnszones.rfc2136.update_message import (
-    MovedHints,
+    HintUpdate,
     build_assertion,
     build_removal,
     build_update,
@@ -49,7 +49,7 @@ from failover.dnszones.wire.names import (
     rdata_type,
     record_set_of,
 )
-from failover.dnszones.wire.tcp import BadAnswer, Connection, NoAnswer, NotSent, open_connection
+from failover.dnszones.wire.tcp import BadAnswer, DnsConnection, NoDnsAnswer, NotSent, open_connection
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -71,7 +71,7 @@ from failover.model.records import (
     ZoneState,
 )
 from failover.model.scratch_names import SCRATCH
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 
 READS_MAX = 3
 
@@ -93,7 +93,7 @@ class RFC2136Zone(ZoneAdapter):
         self._primary = zone.primary
         self._target = f"zone {zone.name}: primary {zone.primary.address} port {zone.primary.port}"
         self._key: dns.tsig.Key | None = None
-        self._connection: Connection | None = None
+        self._connection: DnsConnection | None = None
         self._connecting = asyncio.Lock()
         self._writing = asyncio.Lock()
         self._applications: defaultdict[ApplicationName, asyncio.Lock] = defaultdict(asyncio.Lock)
@@ -165,7 +165,7 @@ class RFC2136Zone(ZoneAdapter):
             with contextlib.suppress(TargetError):
                 serial = await self._read_serial()
 
-        async def ask(server: NameServer, own: bool) -> ServerAnswer:
+        async def ask(server: ZoneServer, own: bool) -> ServerAnswer:
             timeout_s = self.entry.timeout_s
             least = serial if own else None
             return await verify_server(server, wanted, self._apex, timeout_s=timeout_s, expected_serial=least)
@@ -201,7 +201,7 @@ class RFC2136Zone(ZoneAdapter):
 
     # -- the connection to the primary --------------------------------------------------------------------------------
 
-    async def _connect(self) -> Connection:
+    async def _connect(self) -> DnsConnection:
         async with self._connecting:
             if self._connection is None or not self._connection.usable:
                 await self.close()
@@ -224,7 +224,7 @@ class RFC2136Zone(ZoneAdapter):
         ours = translate(error, target=self._target, key=self._key_name(), sent_changes=sent_changes)
         if isinstance(ours, LocalFault) and self._connection is not None:
             # A new connection reads the key file again: somebody may correct it.
-            self._connection.abort(NoAnswer("the primary does not accept the key"))
+            self._connection.abort(NoDnsAnswer("the primary does not accept the key"))
         return ours
 
     async def _exchange_signed(self, message: dns.message.Message) -> dns.message.Message:
@@ -237,7 +237,7 @@ class RFC2136Zone(ZoneAdapter):
             message.use_tsig(self._key)
             try:
                 return await connection.exchange(message, timeout_s=self.entry.timeout_s)
-            except (NotSent, NoAnswer) as error:
+            except (NotSent, NoDnsAnswer) as error:
                 if attempt == 2 or error.timed_out:
                     raise self._translate(error, sent_changes=False) from None
             except (BadAnswer, dns.tsig.PeerError) as error:
@@ -278,7 +278,7 @@ class RFC2136Zone(ZoneAdapter):
             raise Rejected(f"{self._target} has no zone {self.entry.apex}", target=self.name)
         return int(found.rrset[0].serial)
 
-    async def _published(self) -> Published:
+    async def _published(self) -> PublishedServers:
         """The name servers in the zone's NS records, with those of their addresses that the zone itself holds."""
         found = await self._ask(self._apex, dns.rdatatype.NS)
         names = sorted(item.target.canonicalize() for item in found.rrset or ())
@@ -286,7 +286,7 @@ class RFC2136Zone(ZoneAdapter):
         held = {name.to_text(): frozenset[str]() for name in names}
         for (name, _), answer in zip(inside, await self._ask_all(inside), strict=True):
             held[name.to_text()] |= {item.address for item in answer.rrset or ()}
-        return Published(addresses=held)
+        return PublishedServers(addresses=held)
 
     async def _read_fences(self, applications: Sequence[ApplicationName]) -> tuple[FenceRecord, ...]:
         questions = [(fence_name(item, self._apex), dns.rdatatype.TXT) for item in applications]
@@ -326,7 +326,7 @@ class RFC2136Zone(ZoneAdapter):
         return [item.rrset for item in found if item.rrset is not None]
 
     async def _send_update(
-        self, permit: Permit, change: ZoneChange, hints: Sequence[MovedHints] = ()
+        self, permit: Permit, change: ZoneChange, hints: Sequence[HintUpdate] = ()
     ) -> dns.rcode.Rcode:
         message = build_update(self.entry, change, hints)  # before the lock: another update may be on its way
         try:

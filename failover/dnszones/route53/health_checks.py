@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-from failover.dnszones.steering.routing_records import Checks
+from failover.dnszones.steering.routing_records import HealthCheckIds
 from failover.model.codec import digest
 from failover.model.errors import Rejected, Unavailable
 from failover.model.ids import ZoneName
@@ -24,7 +24,7 @@ ATTEMPTS_MAX = 9
 USED_UP, INVALID = "HealthCheckAlreadyExists", "InvalidInput"
 
 _TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
-Ask = Callable[..., Mapping[str, Any]]
+ApiCall = Callable[..., Mapping[str, Any]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -127,9 +127,9 @@ class ListedChecks:
         """Whether somebody else created this check."""
         return any(row.id == number and not row.reference.startswith(f"{PREFIX}:") for row in self.rows)
 
-    def for_steering(self) -> Checks:
+    def for_steering(self) -> HealthCheckIds:
         off = self.unedited(ALWAYS_FAILS)
-        return Checks(
+        return HealthCheckIds(
             every=frozenset(row.id for row in self.rows),
             off=off,
             failing=frozenset(
@@ -163,7 +163,7 @@ def references_of(endpoint: CheckedEndpoint) -> tuple[str, ...]:
     )
 
 
-def checks_page(ask: Ask, marker: str, *, where: str, target: str) -> tuple[tuple[ListedCheck, ...], str]:
+def checks_page(ask: ApiCall, marker: str, *, where: str, target: str) -> tuple[tuple[ListedCheck, ...], str]:
     """One page of health checks, and the marker of the next page, "" after the last.
 
     Raises Unavailable for an incomplete answer: a check that is not listed might exist.
@@ -185,7 +185,7 @@ def checks_page(ask: Ask, marker: str, *, where: str, target: str) -> tuple[tupl
     return rows, following if more else ""
 
 
-def create_check(ask: Ask, endpoint: CheckedEndpoint, reference: str) -> str:
+def create_check(ask: ApiCall, endpoint: CheckedEndpoint, reference: str) -> str:
     """Create a check, or find the one with the same reference. Returns its id, or "" if the reference is used up.
 
     It changes no DNS answer by itself.
@@ -198,7 +198,7 @@ def create_check(ask: Ask, endpoint: CheckedEndpoint, reference: str) -> str:
         return _create(ask, WITHOUT_HOST, reference)
 
 
-def _create(ask: Ask, config: Mapping[str, Any], reference: str) -> str:
+def _create(ask: ApiCall, config: Mapping[str, Any], reference: str) -> str:
     try:
         made = ask("create_health_check", CallerReference=reference, HealthCheckConfig=config)
     except Rejected as error:

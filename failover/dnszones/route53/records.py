@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from failover.dnszones.http.provider_records import Key, ProviderRecords
+from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
 from failover.dnszones.wire.names import absolute_name
 from failover.model.codec import digest
@@ -43,7 +43,7 @@ def values_of(item: Item) -> tuple[str, ...]:
     return tuple(record["Value"] for record in item.get("ResourceRecords", ()))
 
 
-def records_of(key: Key, items: Sequence[Item], hosted_zone: str) -> ProviderRecords:
+def records_of(key: RecordKey, items: Sequence[Item], hosted_zone: str) -> ProviderRecords:
     """All records of one name and type."""
     name, kind = key
     routed = tuple(_routed(item, hosted_zone) for item in items) if kind in WIRE_TYPES else ()

@@ -8,7 +8,7 @@ import json
 from contextlib import suppress
 from dataclasses import replace
 
-from failover.dnszones.steering.routing_records import Checks
+from failover.dnszones.steering.routing_records import HealthCheckIds
 from failover.model.codec import digest
 from failover.model.errors import Conflict, StoreError
 from failover.model.ports import Store
@@ -23,7 +23,7 @@ class StoredChecks:
         self._key = f"checks-{digest((entry.provider, entry.hosted_zone))[:16]}"
         self._kept = ""
 
-    async def keep(self, listed: Checks) -> None:
+    async def keep(self, listed: HealthCheckIds) -> None:
         """A failure is tried again with the next reading."""
         text = json.dumps(
             {"off": listed.off, "failing": sorted(listed.failing), "controls": sorted(listed.controls)}
@@ -36,7 +36,7 @@ class StoredChecks:
                 await self.store.cas(self._key, version, text)
             self._kept = text
 
-    async def recall(self, unknown: Checks) -> Checks:
+    async def recall(self, unknown: HealthCheckIds) -> HealthCheckIds:
         """`unknown`: says why the checks were never listed. It gains what the store has."""
         with suppress(StoreError, ValueError, KeyError, TypeError):
             if self.store is not None and (found := await self.store.get(self._key)):

@@ -8,9 +8,9 @@ from functools import cached_property, partial
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_wide_records
-from failover.dnszones.http.api_readback import Progress
+from failover.dnszones.http.api_readback import ChangeProgress
 from failover.dnszones.http.delta import Delta
-from failover.dnszones.http.provider_records import LISTED, Key, ProviderRecords
+from failover.dnszones.http.provider_records import LISTED, ProviderRecords, RecordKey
 from failover.dnszones.http.zone import MALFORMED, NEVER, RECORD_SETS, ProviderZone
 from failover.dnszones.route53.aws_errors import known_errors, translate
 from failover.dnszones.route53.client import open_client
@@ -30,7 +30,7 @@ from failover.dnszones.route53.health_checks import PAGES_MAX as CHECK_PAGES_MAX
 from failover.dnszones.route53.records import identifier_of, name_of, records_of, switched_item
 from failover.dnszones.route53.scratch_records import latency_items
 from failover.dnszones.route53.stored_checks import StoredChecks
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
 from failover.dnszones.switches.memory import Documents
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
@@ -202,7 +202,7 @@ class Route53Zone(ProviderZone):
             self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_WHILE_OFF_S)
         await self._read_checks(urgent=urgent)
         if self._checks_read_at == NEVER:
-            self._checks_read = await self.stored_checks.recall(Checks(unknown=self._checks_error))
+            self._checks_read = await self.stored_checks.recall(HealthCheckIds(unknown=self._checks_error))
         else:
             self._checks_read = self._checks.for_steering()
             if by_check:
@@ -247,15 +247,15 @@ class Route53Zone(ProviderZone):
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
-    async def _fetch(self, keys: Sequence[Key], *, urgent: bool) -> dict[Key, ProviderRecords]:
+    async def _fetch(self, keys: Sequence[RecordKey], *, urgent: bool) -> dict[RecordKey, ProviderRecords]:
         if self.entry.prepare:
             await self._read_checks(urgent=urgent)
         return await super()._fetch(keys, urgent=urgent)
 
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
-    ) -> dict[Key, ProviderRecords]:
-        groups: dict[Key, list[Mapping[str, Any]]] = {}
+    ) -> dict[RecordKey, ProviderRecords]:
+        groups: dict[RecordKey, list[Mapping[str, Any]]] = {}
         for item in listed:
             name = name_of(item["Name"])
             if item["Type"] in LISTED and (names is None or name in names):
@@ -329,7 +329,7 @@ class Route53Zone(ProviderZone):
     def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
         return self.with_values({"Name": name, "Type": "TXT", "TTL": ttl}, values)
 
-    def switch(self, held: ProviderRecords, records: Mapping[Key, RoutingRecord]) -> Delta:
+    def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
         """Records that are not among `records` are no part of the change."""
         pairs = [
             (item, records[one.key])
@@ -370,15 +370,17 @@ class Route53Zone(ProviderZone):
         except (KeyError, TypeError) as error:
             raise translate(error, where=self.where, target=self.name, sent_changes=True) from None
 
-    def _progress(self, change: str) -> Progress:
+    def _progress(self, change: str) -> ChangeProgress:
         try:
             answer = self._ask("get_change", Id=change)
         except Rejected as error:
             if "NoSuchChange" not in str(error):
                 raise
-            return Progress.UNKNOWN
+            return ChangeProgress.UNKNOWN
         return (
-            Progress.SETTLED if answer.get("ChangeInfo", {}).get("Status") == "INSYNC" else Progress.PENDING
+            ChangeProgress.SETTLED
+            if answer.get("ChangeInfo", {}).get("Status") == "INSYNC"
+            else ChangeProgress.PENDING
         )
 
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -405,7 +407,7 @@ class Route53Zone(ProviderZone):
             said.append(f"{', '.join(missing)} {lack}: run `failover dns prepare {self.name}`")
         return tuple(servers), tuple(said)
 
-    async def _locked(self, keys: Collection[Key]) -> list[str]:
+    async def _locked(self, keys: Collection[RecordKey]) -> list[str]:
         """Names with a record set protection: Route 53 refuses every change of them. () if we may not list protections."""
         start: dict[str, Any] = {}
         found: list[str] = []

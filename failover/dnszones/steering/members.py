@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from failover.dnszones.steering.memory import Line, line_of, parse_memory, unreadable
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord, endpoint_key
+from failover.dnszones.steering.memory import RememberedValue, line_of, parse_memory, unreadable
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord, endpoint_key
 from failover.model.members import Member, MemberRecord, Resting, Routing, Weight
 from failover.model.policy import Policy
 from failover.model.records import RecordSet, RecordType
@@ -65,7 +65,7 @@ def steered_set(
     records: Sequence[RoutingRecord],
     remembered: Sequence[str],
     steering: Steering,
-    checks: Checks,
+    checks: HealthCheckIds,
     obstacle: str = "",
 ) -> RecordSet:
     """The record set of a name that has records. `remembered`: the values of its TXT record; `obstacle`: found around it.
@@ -145,7 +145,7 @@ def _foreign_value(record: RoutingRecord) -> str:
     )
 
 
-def _read(record: RoutingRecord, line: Line | None, checks: Checks) -> _Reading:
+def _read(record: RoutingRecord, line: RememberedValue | None, checks: HealthCheckIds) -> _Reading:
     by_check = record.routing in (Routing.LATENCY, Routing.FAILOVER)
     off = by_check and record.check in checks.failing
     weight, check, overwritten = 0 if off else record.weight, record.check, line is not None
@@ -176,7 +176,7 @@ def _read(record: RoutingRecord, line: Line | None, checks: Checks) -> _Reading:
     return _Reading(resting, now, remembered=line is not None or forgotten, overwritten=overwritten)
 
 
-def _of_routing(records: Sequence[RoutingRecord], checks: Checks) -> Iterator[str]:
+def _of_routing(records: Sequence[RoutingRecord], checks: HealthCheckIds) -> Iterator[str]:
     """Kinds of records that cannot be switched."""
     for record in records:
         if record.other:
@@ -253,7 +253,7 @@ def _lacking(clusters: Sequence[str], found: RecordSet, steering: Steering) -> s
     )
 
 
-def _of_checks(found: RecordSet, steering: Steering, checks: Checks) -> str:
+def _of_checks(found: RecordSet, steering: Steering, checks: HealthCheckIds) -> str:
     if found.routing not in (Routing.LATENCY, Routing.FAILOVER) or checks.off:
         return ""
     if checks.unknown:

@@ -19,7 +19,7 @@ STRING_MAX = 255
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Line:
+class RememberedValue:
     """One record's value as its owner wrote it (`resting`) and as failover set it: weights, or ids of health checks.
 
     `cluster`: of its member, by which the line is found after the owner has renamed the record or changed its addresses.
@@ -42,7 +42,7 @@ class Line:
         )
 
 
-Memory: TypeAlias = Mapping[tuple[str, str], Line]
+Memory: TypeAlias = Mapping[tuple[str, str], RememberedValue]
 """By the type and identifier of a record."""
 
 
@@ -51,13 +51,13 @@ def memory_key(name: str, record_type: str) -> tuple[str, str]:
     return memory_name(name, record_type), "TXT"
 
 
-def line_of(memory: Memory, key: tuple[str, str], cluster: str) -> Line | None:
+def line_of(memory: Memory, key: tuple[str, str], cluster: str) -> RememberedValue | None:
     """The line of a member's record."""
     by_cluster = (one for one in memory.values() if (one.record_type, one.cluster) == (key[0], cluster))
     return memory.get(key) or next(by_cluster, None)
 
 
-def txt_values(lines: Iterable[Line]) -> tuple[str, ...]:
+def txt_values(lines: Iterable[RememberedValue]) -> tuple[str, ...]:
     """The lines as values of a TXT record: quoted strings that each fit one DNS string."""
     return tuple(
         " ".join(f'"{text[at : at + STRING_MAX]}"' for at in range(0, len(text), STRING_MAX))
@@ -71,7 +71,7 @@ def parse_memory(values: Iterable[str]) -> Memory:
     return {(line.record_type, line.identifier): line for line in lines}
 
 
-def _line(text: str) -> Line:
+def _line(text: str) -> RememberedValue:
     parts = dict(part.partition("=")[::2] for part in text.split())
     try:
         if parts["v"] != "1":
@@ -83,7 +83,7 @@ def _line(text: str) -> Line:
             resting = "" if resting == NO_CHECK else resting
         else:
             resting, set_to = _weight(parts["resting-weight"]), _weight(parts["set-weight"])
-        return Line(
+        return RememberedValue(
             record_type=parts["type"],
             identifier=unquote(parts["member"]),
             resting=resting,
@@ -119,13 +119,13 @@ def resting_values(held: RecordSet, memory: Memory) -> tuple[Resting, ...]:
     )
 
 
-def lines_of_values(after: RecordSet, memory: Memory) -> tuple[Line, ...]:
+def lines_of_values(after: RecordSet, memory: Memory) -> tuple[RememberedValue, ...]:
     """The lines of a name with `weights: true` after a change. Those of overwritten values stay."""
     kind = after.record_type.value
     return tuple(
         memory[kind, one.value]
         if one.overwritten and (kind, one.value) in memory
-        else Line(
+        else RememberedValue(
             record_type=kind, identifier=one.value, resting=one.weight, set_to=after.weight_of(one.value)
         )
         for one in after.resting

@@ -38,7 +38,7 @@ class RoutingRecord:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Checks:
+class HealthCheckIds:
     """The ids of an account's health checks.
 
     `off`: the one of ours that always fails, "" before `dns prepare`. `failing`: all that always fail. `controls`: those

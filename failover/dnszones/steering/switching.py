@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from failover.dnszones.steering.memory import Line, Memory, line_of
+from failover.dnszones.steering.memory import Memory, RememberedValue, line_of
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.members import MemberRecord, Routing, Weight
 from failover.model.records import RecordSet
@@ -16,7 +16,7 @@ class Switched:
     """
 
     records: dict[tuple[str, str], RoutingRecord]
-    lines: tuple[Line, ...]
+    lines: tuple[RememberedValue, ...]
 
 
 def switched(after: RecordSet, records: Sequence[RoutingRecord], memory: Memory, off_check: str) -> Switched:
@@ -57,11 +57,13 @@ def _with(record: RoutingRecord, weight: Weight, check: str) -> RoutingRecord:
     )
 
 
-def _line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> Line:
+def _line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> RememberedValue:
     """A record that returns never gets more than its own resting weight: that of the other type may be higher."""
     if after.routing is not Routing.WEIGHTED:
-        return Line(
+        return RememberedValue(
             record_type=own.record_type, identifier=own.identifier, resting=own.check, set_to=off_check
         )
     set_to = min(weight, own.weight) if own.weight else weight
-    return Line(record_type=own.record_type, identifier=own.identifier, resting=own.weight, set_to=set_to)
+    return RememberedValue(
+        record_type=own.record_type, identifier=own.identifier, resting=own.weight, set_to=set_to
+    )

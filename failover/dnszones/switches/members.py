@@ -4,7 +4,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from failover.dnszones.steering.members import Steering, steered_set
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
 from failover.dnszones.switches.dials import resting_dial
 from failover.dnszones.switches.port import Board, Position, Remembered
 from failover.model.members import Resting, Routing
@@ -53,7 +53,7 @@ def switched_set(name: str, board: Board, remembered: Remembered, steering: Stee
         )
         for one in board.positions
     ]
-    held = steered_set(name, records, (), steering, Checks(), board.obstacle)
+    held = steered_set(name, records, (), steering, HealthCheckIds(), board.obstacle)
     positions = positions_of(held, board)
     weights = tuple(one.weight and (one.dial or one.weight) if one.on else 0 for one in positions.values())
     resting_of = resting_dial if board.has_dials else _resting

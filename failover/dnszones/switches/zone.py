@@ -16,11 +16,11 @@ from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.change_rules import refuse_unsafe_change
 from failover.dnszones.conflicts import Unexplained, explain_conflict
 from failover.dnszones.http.last_check import LastCheck
-from failover.dnszones.http.requests import Requests
+from failover.dnszones.http.requests import ZoneRequests
 from failover.dnszones.http.zone import MALFORMED
 from failover.dnszones.live_check import check_expiry, right_problems
 from failover.dnszones.rate_budget import is_urgent
-from failover.dnszones.readback.delegated_servers import Published
+from failover.dnszones.readback.delegated_servers import PublishedServers
 from failover.dnszones.steering.members import Steering, endpoints_of, steerings_of
 from failover.dnszones.switches.dials import planned_dials
 from failover.dnszones.switches.members import (
@@ -69,7 +69,7 @@ class SwitchZone(ZoneAdapter):
         self.memory = StoredMemory(zone)
         self._last_check = LastCheck()
         self.vendor = vendor_of(zone)(zone, self._last_check)
-        self._requests = Requests(zone, rate=self.vendor.requests_per_s, burst=self.vendor.burst)
+        self._requests = ZoneRequests(zone, rate=self.vendor.requests_per_s, burst=self.vendor.burst)
         self._writing = asyncio.Lock()
         self._steerings: dict[str, Steering] = {}
         self._others = Steering(zone=zone.name)
@@ -367,8 +367,8 @@ class SwitchZone(ZoneAdapter):
         """End the threads. The zone may be used again afterwards."""
         self._requests.close()
 
-    async def _published(self) -> Published:
-        return Published(addresses={}, own=True)
+    async def _published(self) -> PublishedServers:
+        return PublishedServers(addresses={}, own=True)
 
     async def _remove(
         self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None

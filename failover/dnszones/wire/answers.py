@@ -15,11 +15,11 @@ import dns.rdatatype
 import dns.rrset
 import dns.tsig
 
-from failover.dnszones.wire.tcp import BadAnswer, NoAnswer, NotSent
+from failover.dnszones.wire.tcp import BadAnswer, NoDnsAnswer, NotSent
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, TargetError, Unavailable
 
-WireError = NotSent | NoAnswer | BadAnswer | dns.tsig.PeerError
-WIRE_ERRORS = (NotSent, NoAnswer, BadAnswer, dns.tsig.PeerError)
+WireError = NotSent | NoDnsAnswer | BadAnswer | dns.tsig.PeerError
+WIRE_ERRORS = (NotSent, NoDnsAnswer, BadAnswer, dns.tsig.PeerError)
 
 PRECONDITION_RCODES = frozenset(
     {dns.rcode.NXRRSET, dns.rcode.YXRRSET, dns.rcode.YXDOMAIN, dns.rcode.NXDOMAIN}

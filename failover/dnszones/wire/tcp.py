@@ -37,7 +37,7 @@ class NotSent(_ConnectionFault):
     """The server could not be reached: nothing was sent."""
 
 
-class NoAnswer(_ConnectionFault):
+class NoDnsAnswer(_ConnectionFault):
     """The message was sent, and no answer came in time or before the connection ended."""
 
 
@@ -59,7 +59,7 @@ class _Waiting:
     answer: asyncio.Future[dns.message.Message] = field(repr=False)
 
 
-class Connection:
+class DnsConnection:
     """An open TCP connection. Use `open_connection`; afterwards `exchange` any number of messages, then `close`."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -108,11 +108,11 @@ class Connection:
                     await self._writer.drain()
                 return await _in_time(waiting.answer, timeout_s)
             except TimeoutError:
-                fault = NoAnswer(f"no answer within {timeout_s:g} s", timed_out=True)
+                fault = NoDnsAnswer(f"no answer within {timeout_s:g} s", timed_out=True)
                 self.abort(fault)
                 raise fault from None
             except OSError as error:
-                fault = NoAnswer(f"the connection broke: {error}")
+                fault = NoDnsAnswer(f"the connection broke: {error}")
                 self.abort(fault)
                 raise fault from None
             finally:
@@ -136,7 +136,7 @@ class Connection:
             self._writer.close()
             for waiting in self._waiting.values():
                 if not waiting.answer.done():
-                    waiting.answer.set_exception(NoAnswer(reason))
+                    waiting.answer.set_exception(NoDnsAnswer(reason))
 
     def _take(self, wire: bytes) -> None:
         waiting = self._waiting.get(int.from_bytes(wire[:2], "big")) if len(wire) >= 12 else None
@@ -149,7 +149,7 @@ class Connection:
         else:
             waiting.answer.set_result(answer)
 
-    def abort(self, fault: NoAnswer) -> None:
+    def abort(self, fault: NoDnsAnswer) -> None:
         """Close at once. Every unanswered question ends with the fault."""
         self._closed = True
         self._timed_out = fault.timed_out
@@ -157,11 +157,11 @@ class Connection:
         self._writer.transport.abort()  # unlike close() it drops unsent bytes
         for waiting in self._waiting.values():
             if not waiting.answer.done():
-                waiting.answer.set_exception(NoAnswer(str(fault), timed_out=fault.timed_out))
+                waiting.answer.set_exception(NoDnsAnswer(str(fault), timed_out=fault.timed_out))
 
     async def close(self) -> None:
         """Close, and wait for the listener to end."""
-        self.abort(NoAnswer("we closed the connection"))
+        self.abort(NoDnsAnswer("we closed the connection"))
         await asyncio.gather(self._listener, return_exceptions=True)
         with contextlib.suppress(OSError):
             await self._writer.wait_closed()
@@ -183,7 +183,7 @@ async def _in_time(answer: asyncio.Future[dns.message.Message], timeout_s: float
     raise TimeoutError
 
 
-async def open_connection(address: str, port: int, *, timeout_s: float) -> Connection:
+async def open_connection(address: str, port: int, *, timeout_s: float) -> DnsConnection:
     """Connect. Raises NotSent."""
     try:
         async with asyncio.timeout(timeout_s):
@@ -192,7 +192,7 @@ async def open_connection(address: str, port: int, *, timeout_s: float) -> Conne
         raise NotSent(f"no connection within {timeout_s:g} s", timed_out=True) from None
     except OSError as error:
         raise NotSent(error.strerror or str(error)) from None
-    return Connection(reader, writer)
+    return DnsConnection(reader, writer)
 
 
 def parse_answer(wire: bytes, question: dns.message.Message) -> dns.message.Message:

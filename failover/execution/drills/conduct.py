@@ -16,7 +16,7 @@ MEASURES_S = 120.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Sight:
+class DrillMoment:
     """The present. `runs`: the drill's own, in order. `away`: something that they moved has not failed back.
 
     The others are sentences, or "". `failing`: too many requests fail. `unhealthy`: a cluster is. `barred`: it must not go home.
@@ -36,7 +36,7 @@ class Sight:
 
 
 @dataclass(frozen=True, slots=True)
-class Wait:
+class KeepWaiting:
     doing: str
 
 
@@ -62,32 +62,32 @@ class End:
     stranded: str = ""
 
 
-Move: TypeAlias = Wait | Abort | Measure | GoHome | End | DrillTurned
+Move: TypeAlias = KeepWaiting | Abort | Measure | GoHome | End | DrillTurned
 
 
-def next_move(record: DrillRecord, sight: Sight) -> Move:
+def next_move(record: DrillRecord, sight: DrillMoment) -> Move:
     if record.turned is None and (turn := _turn(record, sight)) is not None:
         return turn
     if not sight.runs:
         return End()
     drain, last = sight.runs[0], sight.runs[-1]
     if sight.paused and (sight.away or sight.left or not last.state.final):
-        return Wait(
+        return KeepWaiting(
             f"a pause holds it where it is, until `failover resume`{'; then it turns home' * bool(record.turned)}"
         )
     if not last.state.final:
         aborts = last is drain and record.turned is not None and last.abort is None
-        return Abort(last) if aborts else Wait(f"run {last.id} is {last.state}")
+        return Abort(last) if aborts else KeepWaiting(f"run {last.id} is {last.state}")
     if last is drain and record.turned is None and (holding := _hold(record, drain, sight)) is not None:
         return holding
     if not (sight.away or sight.left):
         return End()
     if why := sight.barred or _given_up(sight.runs[1:]):
         return End(f"{record.began.domain} stays away, since {why}" if sight.away else sight.left)
-    return Wait(sight.first) if sight.first else GoHome()
+    return KeepWaiting(sight.first) if sight.first else GoHome()
 
 
-def _turn(record: DrillRecord, sight: Sight) -> DrillTurned | None:
+def _turn(record: DrillRecord, sight: DrillMoment) -> DrillTurned | None:
     def turned(outcome: DrillOutcome, reason: str) -> DrillTurned:
         return DrillTurned(id=record.id, outcome=outcome, reason=reason)
 
@@ -111,15 +111,17 @@ def _turn(record: DrillRecord, sight: Sight) -> DrillTurned | None:
     return None if sight.away else turned(DrillOutcome.STOPPED, "somebody else has failed back")
 
 
-def _hold(record: DrillRecord, drain: Run, sight: Sight) -> Move | None:
+def _hold(record: DrillRecord, drain: Run, sight: DrillMoment) -> Move | None:
     assert drain.closed_at is not None
     held_s, hold_s = (sight.now - drain.closed_at).total_seconds(), record.began.drill.hold_s
     if record.measured is None:
         due = sight.measurable or held_s >= max(hold_s, MEASURES_S)
-        return Measure() if due else Wait("it waits until every vantage is served elsewhere")
+        return Measure() if due else KeepWaiting("it waits until every vantage is served elsewhere")
     until = drain.closed_at + timedelta(seconds=hold_s)
     return (
-        Wait(f"it holds {record.began.domain} away until {until:%H:%M:%S} UTC") if held_s < hold_s else None
+        KeepWaiting(f"it holds {record.began.domain} away until {until:%H:%M:%S} UTC")
+        if held_s < hold_s
+        else None
     )
 
 

@@ -13,7 +13,7 @@ from failover.model.text import some
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Move:
+class MoveTimes:
     """Monotonic seconds of one application's move. `named_mono`: its names were changed. `fresh_mono`: a vantage that has not
     asked since counts as silent. `proxied_mono`: from then on, a success behind a proxy cannot come from the sources.
     """
@@ -25,7 +25,7 @@ class Move:
     fresh_mono: float
 
 
-def recovery_of(application: Application, samples: Iterable[NameSample], move: Move) -> Recovery:
+def recovery_of(application: Application, samples: Iterable[NameSample], move: MoveTimes) -> Recovery:
     """The time until the last vantage was sent elsewhere for good, and was served there."""
     unknown = Recovery(application=application.name, rto_s=application.rto_s)
     if not application.dns:
@@ -60,7 +60,7 @@ def _is_placed(series: Sequence[NameSample]) -> bool:
     return any(one.leads_to for one in series)
 
 
-def _arrival(series: Sequence[NameSample], move: Move) -> float | None:
+def _arrival(series: Sequence[NameSample], move: MoveTimes) -> float | None:
     if _is_placed(series):
         old = [one.at_mono for one in series if any(name in move.sources for name in one.leads_to)]
         after = max([move.named_mono, *old])

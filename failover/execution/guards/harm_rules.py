@@ -14,7 +14,7 @@ from failover.model.plan import Plan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, ZoneChange
-from failover.planner.worse_off import Comparison
+from failover.planner.worse_off import ServedShares
 
 
 def may_harm(plan: Plan, changes: Iterable[RecordChange], situation: GuardContext) -> bool:
@@ -40,7 +40,7 @@ def harm_refusal(
     plan, reading = run.plan, situation.readiness
     if reading.clients is None or plan.intermittent:
         return
-    refusal = Comparison(
+    refusal = ServedShares(
         application=application,
         clients=reading.clients,
         needs=reading.needs,

@@ -10,7 +10,7 @@ from failover.model.changes import CronJobChange, ObjectChange, ScaleChange
 from failover.model.deletion import holds_data, outlasts_others
 from failover.model.ids import ClusterName
 from failover.model.journal import Run
-from failover.model.objects import ObjectAction, OwnedObject, Standing
+from failover.model.objects import ObjectAction, ObjectStanding, OwnedObject
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 
@@ -92,7 +92,7 @@ def absence_refusal(change: ScaleChange, run: Run) -> Iterator[Refusal]:
     named = any(
         row.cluster == change.cluster
         and row.object.workload == change.workload
-        and row.standing is not Standing.EXTRA
+        and row.standing is not ObjectStanding.EXTRA
         for part in run.plan.applications
         for row in part.objects
     )

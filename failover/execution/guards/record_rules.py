@@ -22,7 +22,7 @@ from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName, Publish
 from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.harm import LEAST_READY
-from failover.planner.intermittent import only_if_carried
+from failover.planner.intermittent import with_floor_for_partial_outage
 
 CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
 """Runs that bring names to their intended content."""
@@ -109,7 +109,7 @@ def _capacity_refusals(
         return
     if needs_ready_replicas(plan):
         yield from unproven_refusal(application, plan, situation)
-    rules = only_if_carried(
+    rules = with_floor_for_partial_outage(
         application, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
     )
     without = (

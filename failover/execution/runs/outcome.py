@@ -14,7 +14,7 @@ from failover.execution.runs.silent_deploys import SILENT
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.ids import StepId
 from failover.model.journal import Run, RunState
-from failover.model.objects import Standing
+from failover.model.objects import ObjectStanding
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.reasons import (
     FAILING_CHECK,
@@ -39,15 +39,15 @@ NAMED = 2
 SENTENCE_MAX = 400
 
 NOT_APPLIED = {
-    Standing.MISSING: "is not created in",
-    Standing.DIFFERS: "differs in",
-    Standing.CONFLICT: "has fields of another manager in",
-    Standing.NOT_OURS: "is not ours in",
-    Standing.REFUSED: "is refused by",
-    Standing.FAILED: "has failed in",
+    ObjectStanding.MISSING: "is not created in",
+    ObjectStanding.DIFFERS: "differs in",
+    ObjectStanding.CONFLICT: "has fields of another manager in",
+    ObjectStanding.NOT_OURS: "is not ours in",
+    ObjectStanding.REFUSED: "is refused by",
+    ObjectStanding.FAILED: "has failed in",
 }
 """The standings in which an object that a deploy does not apply is not as its manifest says."""
-CAUSES = (Standing.CONFLICT, Standing.NOT_OURS, Standing.REFUSED)
+CAUSES = (ObjectStanding.CONFLICT, ObjectStanding.NOT_OURS, ObjectStanding.REFUSED)
 """Objects in these standings hold others back."""
 
 REMEDIES = {
@@ -88,7 +88,7 @@ class Shortfall:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outcome:
+class RunOutcome:
     """The result of a command.
 
     `state`: `done` if nothing is missing; else `partial`, or `refused` if nothing was changed either. A run that failed for
@@ -113,7 +113,7 @@ class Outcome:
         )
 
 
-def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> Outcome:
+def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> RunOutcome:
     """The outcome of a plan's run. Without a run: the outcome if every step succeeds, which is final for an empty plan.
 
     `strict`: a cluster that does not answer counts as missing even if other clusters got the change.
@@ -135,7 +135,7 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> O
     if run is not None and state is RunState.ABORTED:
         missing.insert(0, Shortfall(application="", code="aborted", sentence=run.sentence))
     remedy, command = _next_step(plan, run, missing) if missing else ("", "")
-    return Outcome(
+    return RunOutcome(
         state=state, missing=tuple(missing), warnings=tuple(warnings), remedy=remedy, next_command=command
     )
 
@@ -152,7 +152,7 @@ def differs(plan: Plan, unread: Collection[str] = ()) -> bool:
         or any(
             _row_differs(row)
             for row in rows
-            if row.standing is not Standing.REFUSED or row.cluster not in unread
+            if row.standing is not ObjectStanding.REFUSED or row.cluster not in unread
         )
     )
 
@@ -169,7 +169,7 @@ def is_refused_everywhere(plan: Plan, part: ApplicationPlan) -> bool:
 
 
 def _row_differs(row: ObjectRow) -> bool:
-    return row.applied or not (row.standing in (Standing.SAME, Standing.UNKNOWN) or row.equal)
+    return row.applied or not (row.standing in (ObjectStanding.SAME, ObjectStanding.UNKNOWN) or row.equal)
 
 
 def _state(plan: Plan, run: Run | None, *, complete: bool) -> RunState:
@@ -265,7 +265,10 @@ def _left_undone(plan: Plan, part: ApplicationPlan) -> list[ObjectRow]:
 
 def _is_only_used(row: ObjectRow) -> bool:
     """Somebody else's object that serves as it is: it equals its manifest, or is a namespace that was not adopted."""
-    namespace = row.object.kind == "Namespace" and row.standing in (Standing.DIFFERS, Standing.NOT_OURS)
+    namespace = row.object.kind == "Namespace" and row.standing in (
+        ObjectStanding.DIFFERS,
+        ObjectStanding.NOT_OURS,
+    )
     return not row.applied and (namespace or row.equal)
 
 
@@ -285,7 +288,7 @@ def _unanswered(part: ApplicationPlan) -> Iterator[Shortfall]:
 
 
 def _owed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
-    if clusters := sorted({row.cluster for row in part.objects if row.standing is Standing.OWED}):
+    if clusters := sorted({row.cluster for row in part.objects if row.standing is ObjectStanding.OWED}):
         what = "the removal" if plan.run_kind.removes_objects else f"version {part.release}"
         verb = "does not answer and is" if len(clusters) == 1 else "do not answer and are"
         sentence = f"{some(clusters)} {verb} owed {what} of {part.application}"
@@ -294,7 +297,7 @@ def _owed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
 
 def _reaches_a_cluster(plan: Plan, part: ApplicationPlan) -> bool:
     """Whether some cluster has the version or the removal after the plan."""
-    without = {row.cluster for row in part.objects if row.standing is Standing.OWED}
+    without = {row.cluster for row in part.objects if row.standing is ObjectStanding.OWED}
     if plan.run_kind is RunKind.DEPLOY:
         without |= {row.cluster for row in _left_undone(plan, part)}
     return any(row.cluster not in without for row in part.objects)
@@ -303,7 +306,7 @@ def _reaches_a_cluster(plan: Plan, part: ApplicationPlan) -> bool:
 def _staying(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
     """Objects that a removal keeps, and objects of others that a deploy only uses."""
     if plan.run_kind.removes_objects:
-        rows = (row for row in part.objects if not row.applied and row.standing is not Standing.OWED)
+        rows = (row for row in part.objects if not row.applied and row.standing is not ObjectStanding.OWED)
         verb = "stays in"
     else:
         rows, verb = (row for row in part.objects if _is_only_used(row)), "is left as it is in"

@@ -48,7 +48,7 @@ class PhaseTimes:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ReplicaCounts:
+class ReplicaTotals:
     """Replicas `lost` with the sources, `replaced` by orders elsewhere, and `ready` there (0 until all of them are)."""
 
     lost: int = 0
@@ -92,7 +92,7 @@ class RunReport:
     closed_at: datetime | None
     verdict: str
     phases: PhaseTimes
-    replicas: ReplicaCounts
+    replicas: ReplicaTotals
     records: RecordCounts
     evidence: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
@@ -194,7 +194,7 @@ def _between(start: datetime | None, end: datetime | None) -> float | None:
     return None if start is None or end is None else round((end - start).total_seconds(), 3)
 
 
-def _replicas(run: Run) -> ReplicaCounts:
+def _replicas(run: Run) -> ReplicaTotals:
     included = [part for part in run.plan.applications if part.left_out is None]
     added = ready = 0
     for step in run.plan.steps:
@@ -210,7 +210,7 @@ def _replicas(run: Run) -> ReplicaCounts:
     for step in run.plan.steps:
         if isinstance(step, ScaleStep) and step.phase is Phase.CAPACITY and step.application in done:
             ready += max(0, step.after - step.before)
-    return ReplicaCounts(lost=sum(part.lost for part in included), replaced=added, ready=ready)
+    return ReplicaTotals(lost=sum(part.lost for part in included), replaced=added, ready=ready)
 
 
 def _records(run: Run) -> RecordCounts:

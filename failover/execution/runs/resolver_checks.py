@@ -24,7 +24,7 @@ LATE_MAX_S = 3600.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Question:
+class ResolverQuery:
     """Record sets to ask a zone's resolvers for. A wrong answer is recorded only after `until`."""
 
     run: RunId
@@ -34,7 +34,7 @@ class Question:
     until: datetime
 
 
-def due_questions(runs: Iterable[Run], zones: Iterable[Zone], now: datetime) -> tuple[Question, ...]:
+def due_questions(runs: Iterable[Run], zones: Iterable[Zone], now: datetime) -> tuple[ResolverQuery, ...]:
     """Questions that are due and have no answer in the journal. Record sets that were changed again are left out."""
     asked = {zone.name for zone in zones if zone.resolvers}
     if not asked:
@@ -59,7 +59,9 @@ def due_questions(runs: Iterable[Run], zones: Iterable[Zone], now: datetime) -> 
             continue
         if over <= now <= over + timedelta(seconds=LATE_MAX_S):
             until = over + timedelta(seconds=GRACE_S)
-            found.append(Question(run=run.id, step=step.id, zone=step.zone, record_sets=current, until=until))
+            found.append(
+                ResolverQuery(run=run.id, step=step.id, zone=step.zone, record_sets=current, until=until)
+            )
     return tuple(found)
 
 

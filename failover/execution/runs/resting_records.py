@@ -19,14 +19,14 @@ from failover.model.replica_owner import CACHE_LAG_MAX, LastWrite, Owner, SeenNu
 from failover.model.resting import OUTSIDE, FormerLimits, RestingRecord, RestingRecords, RestingReplicas
 from failover.model.steps import Phase, ScaleField, ScaleStep
 
-Records = dict[WorkloadRef, dict[ClusterName, RestingRecord]]
-Event = tuple[datetime, Run, ScaleStep | None]
+BaselineRecords = dict[WorkloadRef, dict[ClusterName, RestingRecord]]
+BaselineEvent = tuple[datetime, Run, ScaleStep | None]
 """The time at which a run opened, or at which one of its steps sent its write."""
 
 
 def fold_resting(runs: Iterable[Run], before: RestingRecords) -> RestingRecords:
     """The records after these runs. `before`: after all earlier ones."""
-    found: Records = {ref: dict(some) for ref, some in before.items()}
+    found: BaselineRecords = {ref: dict(some) for ref, some in before.items()}
     events = (event for one in runs for event in _events(one))
     for _, run, step in sorted(events, key=lambda event: event[0]):
         if step is None:
@@ -57,7 +57,7 @@ def in_force(
     }
 
 
-def _events(run: Run) -> Iterator[Event]:
+def _events(run: Run) -> Iterator[BaselineEvent]:
     """A run that ended before it began records nothing."""
     steps = run.steps.values()
     if run.state.final and steps and not any(one.state is StepState.DONE or touched(one) for one in steps):
@@ -104,9 +104,9 @@ def _landed_unnoticed(run: Run, step: ScaleStep) -> bool:
     )
 
 
-def _record(found: Records, run: Run) -> None:
+def _record(found: BaselineRecords, run: Run) -> None:
     """The rows of a workload replace its records, except of clusters that have left the placement. Older plans name only some of its clusters."""
-    rows, changed, new = run.plan.resting, changed_applications(run.plan), Records()
+    rows, changed, new = run.plan.resting, changed_applications(run.plan), BaselineRecords()
     for row in resting_in_older_plan(run, found) if rows is None else rows:
         if row.application in changed:
             known = found.get(row.workload, {})

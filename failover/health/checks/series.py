@@ -4,7 +4,7 @@ import math
 from typing import NamedTuple
 
 from failover.health.checks.chance import beyond_chance
-from failover.model.checks import Finding, Service
+from failover.model.checks import CheckFinding, ServiceState
 from failover.model.text import some
 
 LIMIT_PERCENT = 5.0
@@ -21,7 +21,7 @@ DOUBT = 2
 SAMPLES_MAX = 240
 
 
-class Sample(NamedTuple):
+class CheckSample(NamedTuple):
     at_mono: float
     vantage: str
     passed: bool
@@ -43,7 +43,7 @@ class CheckSeries:
 
     def __init__(self) -> None:
         self.failing = self.lasting = False
-        self._samples: list[Sample] = []
+        self._samples: list[CheckSample] = []
         self._since = self._known_mono = self._passed_mono = float("-inf")
         self._failure = self._unproven = ""
 
@@ -62,24 +62,24 @@ class CheckSeries:
         else:
             self._failure, self._since = detail, self._since if self._samples else at_mono
         if self._samples or not passed:
-            self._samples = [*self._samples[1 - SAMPLES_MAX :], Sample(at_mono, vantage, passed)]
+            self._samples = [*self._samples[1 - SAMPLES_MAX :], CheckSample(at_mono, vantage, passed)]
             self._judge(at_mono, vantages)
 
-    def finding(self, now_mono: float, fresh_s: float) -> Finding:
+    def finding(self, now_mono: float, fresh_s: float) -> CheckFinding:
         if now_mono - self._known_mono > fresh_s:
             why = (
                 f"the answer proves nothing ({self._unproven})"
                 if self._unproven
                 else "no vantage has checked it lately"
             )
-            return Finding(state=Service.UNVERIFIED, sentence=why)
+            return CheckFinding(state=ServiceState.UNVERIFIED, sentence=why)
         failed = [one for one in self._samples if not one.passed]
         if self.failing:
             partial = any(one.passed and one.at_mono < failed[-1].at_mono for one in self._samples)
             vantages = some(sorted({one.vantage for one in failed}), 3)
             sentence = f"{self._failure} ({len(failed)} of {len(self._samples)} requests, from {vantages})"
-            return Finding(
-                state=Service.FAILING,
+            return CheckFinding(
+                state=ServiceState.FAILING,
                 sentence=sentence,
                 since_mono=self._since,
                 lasting=self.lasting,
@@ -90,8 +90,10 @@ class CheckSeries:
             False,
             False,
         ]:
-            return Finding(state=Service.UNVERIFIED, sentence=f"the last requests failed ({self._failure})")
-        return Finding(state=Service.SERVING, sentence="the check passes")
+            return CheckFinding(
+                state=ServiceState.UNVERIFIED, sentence=f"the last requests failed ({self._failure})"
+            )
+        return CheckFinding(state=ServiceState.SERVING, sentence="the check passes")
 
     def has_passed_since(self, at_mono: float) -> bool:
         """Whether the latest request passed, and none has failed since that time."""
@@ -122,7 +124,7 @@ class CheckSeries:
         )
         self.lasting = self.failing and (self.lasting or self._has_lasted(failed, now_mono))
 
-    def _has_lasted(self, failed: list[Sample], now_mono: float) -> bool:
+    def _has_lasted(self, failed: list[CheckSample], now_mono: float) -> bool:
         """A stray failure some minutes ago does not make a new failure old: the first half of the minute needs one too.
 
         Nor does a failure that has just ended page: a request must have failed in the last seconds.

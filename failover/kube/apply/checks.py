@@ -3,8 +3,8 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from failover.kube.access import Access
-from failover.kube.apply.discovery import Discovery
+from failover.kube.access import GrantedPermissions
+from failover.kube.apply.discovery import KindDiscovery
 from failover.kube.apply.field_owners import MANAGER
 from failover.kube.apply.rights import APPLYING, JOBS, Plurals, with_resources
 from failover.kube.connection.responses import FenceUnreadable
@@ -45,14 +45,14 @@ async def check_object_rights(
 
 async def lacking_to_apply(transport: Transport, manifests: Sequence[Manifest]) -> list[Right]:
     """The rights that we lack for applying these objects. Raises TargetError."""
-    access, plurals = Access(transport), await served_plurals(Discovery(transport), manifests)
+    access, plurals = GrantedPermissions(transport), await served_plurals(KindDiscovery(transport), manifests)
     found = await access.lacking(_needed(manifests, plurals))
     for delegation in delegations(manifests):
         found += await access.lacking_for(delegation)
     return found
 
 
-async def served_plurals(discovery: Discovery, manifests: Iterable[Manifest]) -> Plurals:
+async def served_plurals(discovery: KindDiscovery, manifests: Iterable[Manifest]) -> Plurals:
     """The plurals of custom kinds as the cluster serves them: a definition may choose any. Raises TargetError."""
     kinds = {
         (item.ref.group, item.ref.kind): item.api_version

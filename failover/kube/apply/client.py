@@ -10,7 +10,7 @@ from typing import Any
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.bodies import body_to_try, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.differences import differing_fields, lacking_notes
-from failover.kube.apply.discovery import Discovery, Requests
+from failover.kube.apply.discovery import KindDiscovery, ObjectGetter
 from failover.kube.apply.field_owners import MANAGER, OURS, entries_of, gives_way, manager_of
 from failover.kube.apply.handover import handover_for, is_applier, unowned_keys
 from failover.kube.apply.immutable import immutable_fields, immutable_sentence
@@ -22,9 +22,9 @@ from failover.kube.apply.writer import (
     APPLY,
     ATTEMPTS_MAX,
     MERGE,
-    Item,
     ObjectWriter,
-    Send,
+    RawObject,
+    SendObject,
     not_served,
     without_values,
 )
@@ -41,7 +41,7 @@ from failover.model.objects import FieldConflict, ObjectRef, ObjectState, OwnedO
 from failover.model.permit import Permit
 from failover.model.ports import Clock
 
-__all__ = ["APPLY", "ATTEMPTS_MAX", "MERGE", "ObjectClient", "Send"]
+__all__ = ["APPLY", "ATTEMPTS_MAX", "MERGE", "ObjectClient", "SendObject"]
 
 AUTOSCALERS = ("HorizontalPodAutoscaler", "ScaledObject")
 RUNS_AGAIN = "its manifest has changed, so it runs again"
@@ -56,7 +56,7 @@ VALUES = ("data", "stringData")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trial:
+class DryRunResult:
     """What a dry run said. `item`: the object as it would be; None if the server refused or could not try."""
 
     item: dict[str, Any] | None = None
@@ -66,7 +66,7 @@ class Trial:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Comparison:
+class ObjectComparison:
     """One comparison. `listed`: the metadata of objects that lists showed; None where a list lacks one. `missing_namespaces`: wanted namespaces
     that do not exist yet, so that no object in them has to be read. `created`: namespaces that failover has created.
     """
@@ -103,9 +103,11 @@ class Comparison:
 class ObjectClient:
     """The objects of one cluster. `send` sends what changes something."""
 
-    def __init__(self, transport: Requests, read_named: ReadNamed, clock: Clock, send: Send) -> None:
+    def __init__(
+        self, transport: ObjectGetter, read_named: ReadNamed, clock: Clock, send: SendObject
+    ) -> None:
         self._transport, self._read_named = NamespacedRequests(transport), read_named
-        self.discovery = Discovery(transport)
+        self.discovery = KindDiscovery(transport)
         self._writer = ObjectWriter(self._transport, self.discovery, clock, send)
         self._target = transport.target
 
@@ -119,7 +121,7 @@ class ObjectClient:
         self, application: str, wanted: Sequence[tuple[WantedObject, str]], owned: Sequence[OwnedObject]
     ) -> tuple[ObjectState, ...]:
         """The states in the order of `wanted`. Raises TargetError if an object cannot be read."""
-        comparison = Comparison(
+        comparison = ObjectComparison(
             application=application,
             owned={row.ref: row for row in owned},
             listed=await self._list_many([item for item, _ in wanted]),
@@ -162,7 +164,7 @@ class ObjectClient:
                     found |= {ref: listed.get(ref.name) for ref in refs}
         return found
 
-    async def _compare(self, comparison: Comparison, wanted: WantedObject, body: str) -> ObjectState:
+    async def _compare(self, comparison: ObjectComparison, wanted: WantedObject, body: str) -> ObjectState:
         ref = wanted.ref
         absent = ObjectState(ref=ref, exists=False, differs=())
         resource = await self.discovery.find(wanted.api_version, ref.kind)
@@ -205,12 +207,12 @@ class ObjectClient:
 
     async def _try(
         self,
-        comparison: Comparison,
+        comparison: ObjectComparison,
         path: str,
         wanted: WantedObject,
         body: str,
         state: ObjectState,
-        live: Item,
+        live: RawObject,
     ) -> ObjectState:
         """The state with the result of a dry run. Raises Conflict if the object has moved."""
         ref, ours = wanted.ref, comparison.is_ours(state)
@@ -232,7 +234,7 @@ class ObjectClient:
         except NotFound as error:
             if ref.namespace not in comparison.missing_namespaces:
                 self.discovery.forget(wanted.api_version)
-            trial, differs, adoption = Trial(refused=str(error)), None, None
+            trial, differs, adoption = DryRunResult(refused=str(error)), None, None
         if live and (fields := immutable_fields(trial.causes, live, sent)):
             refused = immutable_sentence(ref, fields, live)
             return replace(state, differs=None, conflicts=trial.conflicts, refused=refused, immutable=fields)
@@ -242,7 +244,7 @@ class ObjectClient:
             state, differs=differs, adoption=adoption, conflicts=trial.conflicts, refused=trial.refused
         )
 
-    async def _trial(self, path: str, live: Item, sent: Item, *, adopts: bool) -> Trial:
+    async def _trial(self, path: str, live: RawObject, sent: RawObject, *, adopts: bool) -> DryRunResult:
         """The object as it would be after a forced apply, and the fields of other managers that need the force."""
         plain, path = path, f"{path}?dryRun=All&fieldManager={MANAGER}"
         trial = await self._dry_run(path, sent, sent, APPLY)
@@ -265,7 +267,9 @@ class ObjectClient:
             trial, conflicts=foreign, refused=trial.refused and without_values(trial.refused, live)
         )
 
-    async def _trial_without_apply(self, path: str, live: Item, sent: Item, *, adopts: bool) -> Trial:
+    async def _trial_without_apply(
+        self, path: str, live: RawObject, sent: RawObject, *, adopts: bool
+    ) -> DryRunResult:
         """The same for a manifest that repeats the key of a list."""
         handover = handover_for(live, sent, adopts=adopts) if live else None
         write = stand_in_for(path, live, sent, handover, dry_run=True)
@@ -276,23 +280,23 @@ class ObjectClient:
         )
 
     async def _dry_run(
-        self, path: str, sent: Item, patch: Item, content_type: str, method: str = "PATCH"
-    ) -> Trial:
+        self, path: str, sent: RawObject, patch: RawObject, content_type: str, method: str = "PATCH"
+    ) -> DryRunResult:
         """Raises NotFound if something that the object needs does not exist, Conflict, and Unavailable."""
         try:
             item = await self._writer.under_new_schema(
                 sent, lambda: self._transport.send(method, path, patch, content_type=content_type)
             )
         except FieldsOwned as error:
-            return Trial(conflicts=error.conflicts)
+            return DryRunResult(conflicts=error.conflicts)
         except (Rejected, MissingRight, Undecided, FencedOff) as error:
             if NO_DRY_RUN in str(error):
-                return Trial()
+                return DryRunResult()
             causes = error.causes if isinstance(error, Invalid) else ()
-            return Trial(refused=without_values(str(error), sent), causes=causes)
+            return DryRunResult(refused=without_values(str(error), sent), causes=causes)
         except OutcomeUnknown as error:
             raise Unavailable(without_values(str(error), sent), target=self._target) from None
-        return Trial(item=item)
+        return DryRunResult(item=item)
 
     async def read_applied_secret(self, owned: OwnedObject, api_version: str) -> str | None:
         """See `Cluster.read_applied_secret`."""
@@ -335,7 +339,7 @@ def _has_an_applier(item: Mapping[str, Any]) -> bool:
 
 
 def _differences(
-    wanted: WantedObject, state: ObjectState, live: Item, trial: Trial
+    wanted: WantedObject, state: ObjectState, live: RawObject, trial: DryRunResult
 ) -> tuple[str, ...] | None:
     """The fields that an apply would change; None if that is unknown."""
     if not live:

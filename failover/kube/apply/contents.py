@@ -7,15 +7,15 @@ from typing import Any
 
 from failover.kube import spare_roles
 from failover.kube.apply.at_once import at_once
-from failover.kube.apply.discovery import Discovery, Resource
+from failover.kube.apply.discovery import KindDiscovery, Resource
 from failover.kube.connection.responses import Forbidden
 from failover.model.deletion import holds_data
 from failover.model.errors import NotFound, TargetError
 from failover.model.objects import Listing, ObjectRef, Occupant
 from failover.model.text import one_line, some
 
-Metadata = dict[str, Any]
-ReadMetadata = Callable[[str], Awaitable[list[Metadata]]]
+RawMetadata = dict[str, Any]
+ReadMetadata = Callable[[str], Awaitable[list[RawMetadata]]]
 """Reads the list under a path, and returns the metadata of each object."""
 
 OF_KUBERNETES = frozenset({("", "ConfigMap", "kube-root-ca.crt"), ("", "ServiceAccount", "default")})
@@ -38,9 +38,9 @@ def finalizers_of(metadata: Mapping[str, Any]) -> tuple[str, ...]:
 class ContentsReader:
     """One reading of the contents of some namespaces and definitions. It reads each list once."""
 
-    def __init__(self, discovery: Discovery, read_metadata: ReadMetadata) -> None:
+    def __init__(self, discovery: KindDiscovery, read_metadata: ReadMetadata) -> None:
         self._discovery, self._read_metadata = discovery, read_metadata
-        self._lists: dict[tuple[Resource, str], dict[str, list[Metadata]] | TargetError] = {}
+        self._lists: dict[tuple[Resource, str], dict[str, list[RawMetadata]] | TargetError] = {}
         """By kind and namespace ("" for all): the objects by namespace, or why they could not be listed."""
         self._kinds: dict[tuple[str, str], Resource | None] = {}
         self._everywhere = False
@@ -78,7 +78,7 @@ class ContentsReader:
         """`must_exist`: a 404 leaves the objects unknown. Otherwise it says that the kind's definition has just gone."""
         failed: dict[str, TargetError] = {}
 
-        async def objects_of(kind: Resource) -> list[tuple[Resource, Metadata]]:
+        async def objects_of(kind: Resource) -> list[tuple[Resource, RawMetadata]]:
             try:
                 return [(kind, item) for item in await self._list(kind, namespace)]
             except TargetError as error:
@@ -96,7 +96,7 @@ class ContentsReader:
             gone=gone,
         )
 
-    async def _list(self, kind: Resource, namespace: str) -> list[Metadata]:
+    async def _list(self, kind: Resource, namespace: str) -> list[RawMetadata]:
         """The objects of a kind in a namespace, or in all for "". Raises TargetError."""
         namespace = namespace if kind.namespaced else ""
         key = (kind, "" if self._everywhere else namespace)
@@ -114,7 +114,7 @@ class ContentsReader:
             raise found
         return found.get(namespace, []) if namespace else [item for items in found.values() for item in items]
 
-    async def _owners(self, items: list[Metadata]) -> tuple[dict[str, tuple[str, ...]], frozenset[str]]:
+    async def _owners(self, items: list[RawMetadata]) -> tuple[dict[str, tuple[str, ...]], frozenset[str]]:
         """`Listing.owners` and `Listing.gone`."""
         owners = {item["uid"]: _owner_uids(item) for item in items}
         asked, gone, waiting = set(owners), set(), list(items)
@@ -143,11 +143,11 @@ class ContentsReader:
         return self._kinds[key]
 
 
-def _owner_uids(item: Metadata) -> tuple[str, ...]:
+def _owner_uids(item: RawMetadata) -> tuple[str, ...]:
     return tuple(owner["uid"] for owner in item.get("ownerReferences") or ())
 
 
-def _occupant(kind: Resource, item: Metadata) -> Occupant:
+def _occupant(kind: Resource, item: RawMetadata) -> Occupant:
     ref = ObjectRef(
         group=kind.group, kind=kind.kind, namespace=item.get("namespace", ""), name=one_line(item["name"])
     )
@@ -161,7 +161,7 @@ def _occupant(kind: Resource, item: Metadata) -> Occupant:
     )
 
 
-def _is_standard(kind: Resource, item: Metadata) -> bool:
+def _is_standard(kind: Resource, item: RawMetadata) -> bool:
     """Whether Kubernetes or `failover join` has created the object, and it is of no use without its namespace."""
     key, labels = (kind.group, kind.kind, item["name"]), item.get("labels") or {}
     if key in OUR_RIGHTS or (kind.kind == "RoleBinding" and spare_roles.namespace_of(item["name"])):

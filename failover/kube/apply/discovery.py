@@ -10,7 +10,7 @@ from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.objects import ObjectRef
 
 
-class Requests(Protocol):
+class ObjectGetter(Protocol):
     """The part of a `Transport` that reads objects."""
 
     @property
@@ -51,10 +51,10 @@ class Resource:
         return f"{self.list_path(ref.namespace)}/{quote(ref.name, safe='')}"
 
 
-class Discovery:
+class KindDiscovery:
     """The kinds of one cluster. What is known is kept; an unknown kind is asked for again, because it may be new."""
 
-    def __init__(self, transport: Requests) -> None:
+    def __init__(self, transport: ObjectGetter) -> None:
         self._transport = transport
         self._known: dict[str, dict[str, Resource]] = {}
 

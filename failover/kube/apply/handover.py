@@ -64,7 +64,7 @@ _KEPT_NOTES = (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Handover:
+class FieldHandover:
     """`entries`: `managedFields` afterwards. `conflicts`: fields that it takes from other managers only by force.
     `ours_by_right`: names of fields that it takes whoever owns them.
     """
@@ -74,7 +74,7 @@ class Handover:
     ours_by_right: frozenset[str] = frozenset()
 
 
-def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False) -> Handover | None:
+def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False) -> FieldHandover | None:
     """None if an apply alone will do. `adopts`: the fields of the previous applier pass to us too. `migrates`: all owners get
     the manifest's `apiVersion`, because the server cannot express the manifest in theirs.
     """
@@ -100,7 +100,7 @@ def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False
     version = next((entry["apiVersion"] for entry in (*ours, *previous)), sent["apiVersion"])
     mine = {"manager": MANAGER, "operation": "Apply", "apiVersion": version, "fieldsType": "FieldsV1"}
     after = [{**entry, "fieldsV1": without_paths(entry["fieldsV1"], taken)} for entry in others]
-    return Handover(
+    return FieldHandover(
         entries=[{**mine, "fieldsV1": fields}, *(entry for entry in after if entry["fieldsV1"])],
         conflicts=tuple(
             FieldConflict(manager=entry["manager"], field=name_of(path))
@@ -117,13 +117,13 @@ def is_applier(entry: Item) -> bool:
     return entry.get("manager") in APPLIERS and not entry.get("subresource")
 
 
-def _of_namespace(live: Item, sent: Item) -> Handover | None:
+def _of_namespace(live: Item, sent: Item) -> FieldHandover | None:
     """Applications and people share a namespace, so it keeps the labels of all. Those of another application lose their owner."""
     holder = (live["metadata"].get("labels") or {}).get(APPLICATION_LABEL)
     if holder in (None, sent["metadata"]["labels"][APPLICATION_LABEL]):
         return None
     label = field_set([("f:metadata", "f:labels", f"f:{APPLICATION_LABEL}")])
-    return Handover(
+    return FieldHandover(
         entries=[
             {**entry, "fieldsV1": label} if manager_of(entry) == OURS else entry for entry in entries_of(live)
         ]

@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 from failover.kube import spare_roles
 from failover.kube.access import REVIEWS
-from failover.kube.apply.discovery import Requests
+from failover.kube.apply.discovery import ObjectGetter
 from failover.kube.connection.responses import Forbidden, MissingRight
 from failover.kube.rbac import spare_binding
 from failover.model.errors import NotFound
@@ -19,7 +19,7 @@ BOUND_WITHIN_S, BOUND_POLL_S = 2.0, 0.05
 T = TypeVar("T")
 
 
-async def unless_lost(transport: Requests, namespace: str, request: Awaitable[T]) -> T:
+async def unless_lost(transport: ObjectGetter, namespace: str, request: Awaitable[T]) -> T:
     """Awaits a request in a namespace. Raises NotFound in place of MissingRight if the namespace is deleted or terminating."""
     try:
         return await request
@@ -37,9 +37,9 @@ async def unless_lost(transport: Requests, namespace: str, request: Awaitable[T]
 
 
 class NamespacedRequests:
-    """`Requests` that go through `unless_lost`."""
+    """`ObjectGetter` that go through `unless_lost`."""
 
-    def __init__(self, transport: Requests) -> None:
+    def __init__(self, transport: ObjectGetter) -> None:
         self._transport, self.target = transport, transport.target
 
     async def get(self, path: str) -> dict[str, Any]:
@@ -58,7 +58,7 @@ def _namespace_in(path: str) -> str:
 class SpareRoleBinder:
     """Binds spare roles to the controller in one cluster. `send` sends what changes something."""
 
-    def __init__(self, transport: Requests, clock: Clock, send: Callable[..., Awaitable[object]]) -> None:
+    def __init__(self, transport: ObjectGetter, clock: Clock, send: Callable[..., Awaitable[object]]) -> None:
         self._transport, self._clock, self._send = transport, clock, send
 
     async def bind(self, permit: Permit, namespace: str) -> bool:

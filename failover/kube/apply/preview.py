@@ -12,11 +12,13 @@ from itertools import islice
 from typing import Any
 
 from failover.kube.apply.field_owners import OURS, FieldSet, element_name, manager_of, union
-from failover.kube.apply.handover import Handover
+from failover.kube.apply.handover import FieldHandover
 from failover.kube.fence import EPOCH_ANNOTATION
 
 
-def preview_patch(live: Mapping[str, Any], sent: Mapping[str, Any], handover: Handover) -> dict[str, Any]:
+def preview_patch(
+    live: Mapping[str, Any], sent: Mapping[str, Any], handover: FieldHandover
+) -> dict[str, Any]:
     """The patch for a dry run. Like every dry run of ours, it names the object's version and no epoch."""
     ours, others = (
         reduce(

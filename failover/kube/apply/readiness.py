@@ -12,7 +12,7 @@ import aiohttp
 
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.conditions import UNREPORTED, WITHOUT_STATUS
-from failover.kube.apply.discovery import Discovery, Requests, Resource
+from failover.kube.apply.discovery import KindDiscovery, ObjectGetter, Resource
 from failover.kube.apply.ready_rules import UNREAD, readiness_of
 from failover.kube.connection.responses import Forbidden, ListExpired
 from failover.model.errors import NotFound, TargetError, Unavailable
@@ -34,7 +34,7 @@ DELETED = Readiness(progress=Progress.UNKNOWN, detail="it was deleted")
 
 
 async def read_readiness(
-    transport: Requests, discovery: Discovery, owned: OwnedObject, lines: Lines | None = None
+    transport: ObjectGetter, discovery: KindDiscovery, owned: OwnedObject, lines: Lines | None = None
 ) -> Readiness:
     """See `Cluster.readiness_of`. Raises TargetError."""
     ref = owned.ref
@@ -58,7 +58,7 @@ async def read_readiness(
         raise Unavailable(sentence, target=transport.target) from None
 
 
-async def _has_status(transport: Requests, resource: Resource) -> bool:
+async def _has_status(transport: ObjectGetter, resource: Resource) -> bool:
     """Whether the kind has a status subresource, which only a controller fills."""
     rows = (await transport.get(resource.prefix)).get("resources") or ()
     return any(row.get("name") == f"{resource.plural}/status" for row in rows)
@@ -70,7 +70,7 @@ class StatusReader:
     Each version of an object is read once.
     """
 
-    def __init__(self, transport: Requests, discovery: Discovery, read_whole: ReadWhole) -> None:
+    def __init__(self, transport: ObjectGetter, discovery: KindDiscovery, read_whole: ReadWhole) -> None:
         self._transport, self._discovery, self._read_whole = transport, discovery, read_whole
         self._known: dict[ObjectRef, tuple[str, Readiness]] = {}
         """The resourceVersion at which an object was last judged, and the result."""

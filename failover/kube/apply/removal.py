@@ -13,7 +13,7 @@ from typing import Any
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.bodies import read_state
 from failover.kube.apply.contents import ContentsReader, ReadMetadata, finalizers_of
-from failover.kube.apply.discovery import Discovery, Requests, Resource
+from failover.kube.apply.discovery import KindDiscovery, ObjectGetter, Resource
 from failover.kube.apply.field_owners import MANAGER
 from failover.kube.apply.immutable import deletes_claims
 from failover.kube.apply.lost_namespaces import NamespacedRequests, unless_lost
@@ -42,7 +42,7 @@ class ObjectRemover:
     """Removes objects of one cluster. `send` sends what changes something."""
 
     def __init__(
-        self, transport: Requests, discovery: Discovery, read_metadata: ReadMetadata, send: Send
+        self, transport: ObjectGetter, discovery: KindDiscovery, read_metadata: ReadMetadata, send: Send
     ) -> None:
         self._transport, self._discovery = NamespacedRequests(transport), discovery
         self._read_metadata, self._send = read_metadata, send

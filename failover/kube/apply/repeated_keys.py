@@ -17,7 +17,7 @@ from failover.kube.apply.field_owners import (
     name_of,
     without,
 )
-from failover.kube.apply.handover import Handover
+from failover.kube.apply.handover import FieldHandover
 from failover.kube.apply.preview import preview_patch
 from failover.kube.fence import EPOCH_ANNOTATION
 from failover.model.objects import FieldConflict
@@ -26,7 +26,7 @@ Item = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Write:
+class ApiWrite:
     """One request to an API server."""
 
     method: str
@@ -40,19 +40,23 @@ def repeats_a_key(refusal: str) -> bool:
     return "duplicate entries for key" in refusal
 
 
-def stand_in_for(path: str, live: Item, sent: Item, handover: Handover | None, *, dry_run: bool) -> Write:
+def stand_in_for(
+    path: str, live: Item, sent: Item, handover: FieldHandover | None, *, dry_run: bool
+) -> ApiWrite:
     """The write with the effect of a forced apply. Like that, it fails with a conflict unless the object still is `live`."""
     query = f"?{'dryRun=All&' * dry_run}fieldManager={MANAGER}&fieldValidation=Strict"
     if not live:
         metadata = {key: value for key, value in sent["metadata"].items() if key != "resourceVersion"}
         body, collection = {**sent, "metadata": metadata}, path.rpartition("/")[0]
-        return Write(method="POST", path=collection + query, body=body, content_type="application/json")
-    patch = preview_patch(live, sent, handover or Handover(entries=entries_of(live)))
+        return ApiWrite(method="POST", path=collection + query, body=body, content_type="application/json")
+    patch = preview_patch(live, sent, handover or FieldHandover(entries=entries_of(live)))
     patch["metadata"]["annotations"][EPOCH_ANNOTATION] = sent["metadata"]["annotations"].get(EPOCH_ANNOTATION)
-    return Write(method="PATCH", path=path + query, body=patch, content_type="application/merge-patch+json")
+    return ApiWrite(
+        method="PATCH", path=path + query, body=patch, content_type="application/merge-patch+json"
+    )
 
 
-def taken_fields(live: Item, tried: Item, handover: Handover | None) -> tuple[FieldConflict, ...]:
+def taken_fields(live: Item, tried: Item, handover: FieldHandover | None) -> tuple[FieldConflict, ...]:
     """The conflicts that an apply would have had: fields that other managers lose in the dry run of the write."""
     left = {_owner(entry): entry["fieldsV1"] for entry in entries_of(tried)}
     taken = (

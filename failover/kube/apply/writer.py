@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from failover.kube import scaled_objects as keda
 from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_account, read_state
-from failover.kube.apply.discovery import Discovery, Requests
+from failover.kube.apply.discovery import KindDiscovery, ObjectGetter
 from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, gives_way, is_our_patch
 from failover.kube.apply.handover import handover_for
 from failover.kube.apply.lost_namespaces import SpareRoleBinder, unless_lost
@@ -39,8 +39,8 @@ SERVED_WITHIN_S = 10.0
 SCHEMA_WITHIN_S = 3.0
 """How long an API server may go on with the schema that a changed definition had before."""
 SERVED_POLL_S = 0.05
-Item = dict[str, Any]
-Send = Callable[..., Awaitable[Item]]
+RawObject = dict[str, Any]
+SendObject = Callable[..., Awaitable[RawObject]]
 """`KubeCluster._send`: it checks the permit right before the bytes go."""
 T = TypeVar("T")
 
@@ -51,7 +51,9 @@ LEAK_CHARS_MIN = 8
 class ObjectWriter:
     """Applies objects in one cluster. `send` sends what changes something."""
 
-    def __init__(self, transport: Requests, discovery: Discovery, clock: Clock, send: Send) -> None:
+    def __init__(
+        self, transport: ObjectGetter, discovery: KindDiscovery, clock: Clock, send: SendObject
+    ) -> None:
         self._transport, self._discovery, self._clock, self._send = transport, discovery, clock, send
         self._target = transport.target
         self._binder = SpareRoleBinder(transport, clock, send)
@@ -68,7 +70,7 @@ class ObjectWriter:
         if state.ref.workload is not None or (busy and "spec" in item):
             self._read_last[state.ref] = (state.uid, state.resource_version, _spec_fingerprint(item))
 
-    def keeping_role(self, ref: ObjectRef, sent: Item, live: Mapping[str, Any]) -> Item:
+    def keeping_role(self, ref: ObjectRef, sent: RawObject, live: Mapping[str, Any]) -> RawObject:
         return with_live_role(sent, live) if ref in self.members else sent
 
     async def apply(self, permit: Permit, change: ObjectChange, body: str) -> ObjectState:
@@ -100,7 +102,7 @@ class ObjectWriter:
             sentence = f"{self._target}: {ref} was applied, and the answer is not that object"
             raise OutcomeUnknown(sentence, target=self._target) from None
 
-    async def under_new_schema(self, sent: Item, request: Callable[[], Awaitable[T]]) -> T:
+    async def under_new_schema(self, sent: RawObject, request: Callable[[], Awaitable[T]]) -> T:
         """Make a request, and again while it fails by the schema of a definition that we have just changed."""
         changed_at = self._redefined.get((sent["apiVersion"], sent["kind"]), float("-inf"))
         while True:
@@ -112,8 +114,8 @@ class ObjectWriter:
             await self._clock.sleep(4 * SERVED_POLL_S)
 
     async def _create_with_permissions(
-        self, permit: Permit, path: str, sent: Item, change: ObjectChange
-    ) -> Item:
+        self, permit: Permit, path: str, sent: RawObject, change: ObjectChange
+    ) -> RawObject:
         """Binds the spare role in a new namespace. If that was interrupted, the first object in the namespace binds it."""
         ref = change.object
         try:
@@ -127,7 +129,7 @@ class ObjectWriter:
                 await self._binder.bind(permit, ref.name)
         return item
 
-    async def _create(self, permit: Permit, path: str, sent: Item, change: ObjectChange) -> Item:
+    async def _create(self, permit: Permit, path: str, sent: RawObject, change: ObjectChange) -> RawObject:
         """Raises Conflict if the object exists, unless it is the account that Kubernetes puts into every namespace."""
         if (
             keda.is_scaled_object(change.object)
@@ -147,7 +149,7 @@ class ObjectWriter:
                 raise
         return await self._write(permit, path, live, _at_version_of(live, sent), force=False)
 
-    async def _rests(self, ref: ObjectRef, scaled_object: Item) -> bool:
+    async def _rests(self, ref: ObjectRef, scaled_object: RawObject) -> bool:
         """Whether the workload of a ScaledObject has no replicas, or is yet to be created."""
         kind, name = keda.target_of(scaled_object)
         if (api := DEFAULT_KINDS.get(kind)) is None:
@@ -164,7 +166,7 @@ class ObjectWriter:
             APPLICATION_LABEL in (item["metadata"].get("labels") or {}) and item["spec"].get("replicas") == 0
         )
 
-    async def _change(self, permit: Permit, path: str, sent: Item, change: ObjectChange) -> Item:
+    async def _change(self, permit: Permit, path: str, sent: RawObject, change: ObjectChange) -> RawObject:
         """Hand fields over and apply. Retries if only the workload's own controller has written meanwhile; raises Conflict otherwise."""
         uid, version, seen = self._read_last.get(change.object, ("", "", ""))
         known = (uid, version) == (change.uid, change.resource_version)
@@ -187,8 +189,8 @@ class ObjectWriter:
         raise self._moved(change, "has a status that moves all the time")
 
     async def _apply_over(
-        self, permit: Permit, path: str, live: Item, sent: Item, change: ObjectChange
-    ) -> Item:
+        self, permit: Permit, path: str, live: RawObject, sent: RawObject, change: ObjectChange
+    ) -> RawObject:
         """Apply over the live object. Migrates its owners to the manifest's `apiVersion` only if the server needs that."""
         sent = fitted(sent, live, change.held_minimum)
         try:
@@ -199,7 +201,7 @@ class ObjectWriter:
         live = await self._hand_over(permit, path, live, sent, change, migrates=True)
         return await self._write(permit, path, live, _at_version_of(live, sent), force=change.force)
 
-    async def _read(self, change: ObjectChange, path: str) -> Item:
+    async def _read(self, change: ObjectChange, path: str) -> RawObject:
         try:
             live = await self._transport.get(path)
         except NotFound:
@@ -215,12 +217,12 @@ class ObjectWriter:
         self,
         permit: Permit,
         path: str,
-        live: Item,
-        sent: Item,
+        live: RawObject,
+        sent: RawObject,
         change: ObjectChange,
         *,
         migrates: bool = False,
-    ) -> Item:
+    ) -> RawObject:
         """Give our manager the fields that the apply shall remove. This changes owners and no value, so it may be repeated."""
         handover = handover_for(live, sent, adopts=change.adopts, migrates=migrates)
         if handover is None:
@@ -232,7 +234,9 @@ class ObjectWriter:
             metadata["annotations"] = {EPOCH_ANNOTATION: str(int(permit.epoch))}
         return await self._patch_metadata(permit, path, metadata)
 
-    async def _write(self, permit: Permit, path: str, live: Item, sent: Item, *, force: bool) -> Item:
+    async def _write(
+        self, permit: Permit, path: str, live: RawObject, sent: RawObject, *, force: bool
+    ) -> RawObject:
         """Apply, or make the one write with the same effect if the manifest repeats the key of a list."""
         try:
             return await self._apply(permit, path, sent, force=force)
@@ -249,7 +253,7 @@ class ObjectWriter:
         write = stand_in_for(path, live, sent, None, dry_run=False)
         return await self._send(permit, write.method, write.path, write.body, content_type=write.content_type)
 
-    async def _apply(self, permit: Permit, path: str, sent: Item, *, force: bool) -> Item:
+    async def _apply(self, permit: Permit, path: str, sent: RawObject, *, force: bool) -> RawObject:
         """Our own managers give way without a person's word. The version in `sent` keeps others from slipping in between."""
         path = f"{path}?fieldManager={MANAGER}"
         if not force:
@@ -260,11 +264,13 @@ class ObjectWriter:
                     raise FieldsOwned(foreign, target=self._target) from None
         return await self._send(permit, "PATCH", f"{path}&force=true", sent, content_type=APPLY)
 
-    async def _patch_metadata(self, permit: Permit, path: str, metadata: Item) -> Item:
+    async def _patch_metadata(self, permit: Permit, path: str, metadata: RawObject) -> RawObject:
         path = f"{path}?fieldManager={MANAGER}"
         return await self._send(permit, "PATCH", path, {"metadata": metadata}, content_type=MERGE)
 
-    async def _adopt_fields(self, permit: Permit, change: ObjectChange, path: str, item: Item) -> Item:
+    async def _adopt_fields(
+        self, permit: Permit, change: ObjectChange, path: str, item: RawObject
+    ) -> RawObject:
         """Make our apply the only owner of its fields. Raises OutcomeUnknown: the object itself was applied."""
         try:
             for _ in range(ATTEMPTS_MAX):
@@ -284,7 +290,7 @@ class ObjectWriter:
         )
         raise OutcomeUnknown(sentence, target=self._target)
 
-    async def _wait_until_served(self, definition: Item) -> None:
+    async def _wait_until_served(self, definition: RawObject) -> None:
         """Wait for the kinds of a new definition. If they never come, the first apply of an object says so."""
         deadline = self._clock.now().mono + SERVED_WITHIN_S
         for version, kind in defined_kinds(definition):
@@ -301,7 +307,7 @@ class ObjectWriter:
                 await self._clock.sleep(SERVED_POLL_S)
 
 
-def _at_version_of(live: Item, sent: Item) -> Item:
+def _at_version_of(live: RawObject, sent: RawObject) -> RawObject:
     version = {key: live["metadata"][key] for key in ("uid", "resourceVersion")}
     return {**sent, "metadata": {**sent["metadata"], **version}}
 

@@ -8,8 +8,8 @@ from datetime import timedelta
 from typing import Any
 from urllib.parse import urlsplit
 
-from failover.kube.connection.files import Entry
-from failover.model.expiry import Ending, ending
+from failover.kube.connection.files import ConfigEntry
+from failover.model.expiry import ExpiryStage, ending
 
 NEVER = float("inf")
 CENTURY_S = 36_525 * 86400.0
@@ -56,7 +56,7 @@ class Lifetime:
     begins: float
     ends: float
 
-    def ending_at(self, at: float) -> Ending:
+    def ending_at(self, at: float) -> ExpiryStage:
         left_s, life_s = (
             min(max(seconds, 0.0), CENTURY_S) for seconds in (self.ends - at, self.ends - self.begins)
         )
@@ -85,7 +85,7 @@ class ClusterConfig:
     certificate_pem: str = field(default="", repr=False)
     key_pem: str = field(default="", repr=False)
     plugin: ExecPlugin | None = None
-    oidc: Entry | None = None
+    oidc: ConfigEntry | None = None
     impersonation: Impersonation | None = None
     lifetimes: tuple[Lifetime, ...] = ()
     user: str = ""

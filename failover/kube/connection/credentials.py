@@ -23,7 +23,7 @@ IN_NAMES = frozenset("!#$&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefgh
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
+class RequestIdentity:
     """Headers and client certificate of one request."""
 
     headers: tuple[tuple[str, str], ...] = field(default=(), repr=False)
@@ -44,7 +44,7 @@ class Credentials:
         self._problem = ""
         self._renewing: asyncio.Task[None] | None = None
 
-    async def identity(self) -> Identity:
+    async def identity(self) -> RequestIdentity:
         """Raises LocalFault if there is no valid credential now.
 
         A caller that gives up does not stop a slow plugin: the next one gets what it says.
@@ -56,7 +56,7 @@ class Credentials:
         if self._problem:
             raise LocalFault(self._problem, target=self._config.name)
         config, given = self._config, self._given
-        return Identity(
+        return RequestIdentity(
             headers=tuple(self._headers()),
             certificate_pem=config.certificate_pem or given.certificate_pem,
             key_pem=config.key_pem or given.key_pem,

@@ -33,7 +33,7 @@ _Loader.yaml_implicit_resolvers = {
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class ConfigEntry:
     """One named cluster, user or context. Relative paths in it start at the folder of `file`."""
 
     file: Path
@@ -85,9 +85,9 @@ class Kubeconfig:
 
     files: tuple[Path, ...]
     current_context: str
-    entries: Mapping[tuple[str, str], Entry]
+    entries: Mapping[tuple[str, str], ConfigEntry]
 
-    def entry(self, kind: str, name: str) -> Entry:
+    def entry(self, kind: str, name: str) -> ConfigEntry:
         """Raises LocalFault that lists the entries of this kind."""
         if (kind, name) in self.entries:
             return self.entries[kind, name]
@@ -123,7 +123,7 @@ def read_bytes(path: Path) -> bytes:
     return path.read_bytes()
 
 
-def material(entry: Entry, key: str) -> bytes:
+def material(entry: ConfigEntry, key: str) -> bytes:
     """The content of the field `KEY-data`, or of the file that `KEY` names. b"" for neither."""
     inline, file = entry.text(f"{key}-data"), entry.path(key)
     if inline and file:
@@ -138,7 +138,7 @@ def material(entry: Entry, key: str) -> bytes:
         raise LocalFault(f"{entry}: {key} cannot be read: {file}: {error.strerror}") from None
 
 
-def update_auth_provider(user: Entry, values: Mapping[str, str]) -> None:
+def update_auth_provider(user: ConfigEntry, values: Mapping[str, str]) -> None:
     """Set fields of a user's `auth-provider` in the file itself, as kubectl does. Raises OSError.
 
     Comments and layout stay if the old values can be replaced in the text.
@@ -207,7 +207,7 @@ def _checked(path: Path, data: Any) -> Kubeconfig:
     if data.get("kind") not in (None, "", "Config") or data.get("apiVersion") not in (None, "", "v1"):
         kind = f"{data.get('apiVersion')} {data.get('kind')}"
         raise LocalFault(f"{path} is not a kubeconfig: it says that it is a {kind}, not a v1 Config")
-    entries: dict[tuple[str, str], Entry] = {}
+    entries: dict[tuple[str, str], ConfigEntry] = {}
     for section, kind in SECTIONS.items():
         for entry in _section(path, data.get(section), section, kind):
             if (kind, entry.name) in entries:
@@ -217,7 +217,7 @@ def _checked(path: Path, data: Any) -> Kubeconfig:
     return Kubeconfig(files=(path,), current_context=current, entries=entries)
 
 
-def _section(path: Path, items: Any, section: str, kind: str) -> Iterator[Entry]:
+def _section(path: Path, items: Any, section: str, kind: str) -> Iterator[ConfigEntry]:
     if not isinstance(items, list | None):
         raise LocalFault(f"{path} is not a kubeconfig: {section} must be a list")
     for item in items or []:
@@ -226,4 +226,4 @@ def _section(path: Path, items: Any, section: str, kind: str) -> Iterator[Entry]
             raise LocalFault(
                 f"{path} is not a kubeconfig: each entry in {section} must be a mapping with `name` and `{kind}`"
             )
-        yield Entry(path, kind, text_in(item, "name", f"{path}: {section}"), fields)
+        yield ConfigEntry(path, kind, text_in(item, "name", f"{path}: {section}"), fields)

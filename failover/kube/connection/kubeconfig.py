@@ -12,7 +12,7 @@ from urllib.parse import urlsplit, urlunsplit
 
 from failover.kube.connection.certificates import authorities, client_pair
 from failover.kube.connection.config import ClusterConfig, Impersonation, Lifetime
-from failover.kube.connection.files import Entry, load, material, read_bytes
+from failover.kube.connection.files import ConfigEntry, load, material, read_bytes
 from failover.kube.connection.plugin_sections import plugin_of
 from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
@@ -46,7 +46,7 @@ def read_config(name: str, access: ClusterAccess, *, personal: bool = False) -> 
 
 
 def _config(
-    name: str, cluster: Entry, user: Entry, allowed: Sequence[str], *, personal: bool
+    name: str, cluster: ConfigEntry, user: ConfigEntry, allowed: Sequence[str], *, personal: bool
 ) -> ClusterConfig:
     server = _server(cluster)
     if cluster.flag("insecure-skip-tls-verify"):
@@ -91,7 +91,7 @@ def _config(
 # -- the cluster -------------------------------------------------------------------------------------------------------
 
 
-def _server(cluster: Entry) -> str:
+def _server(cluster: ConfigEntry) -> str:
     """The address with the path under which the API lies, without what a browser would add."""
     text = cluster.text("server").strip()
     try:
@@ -105,7 +105,7 @@ def _server(cluster: Entry) -> str:
 
 
 @contextmanager
-def _in_field(entry: Entry, key: str) -> Iterator[None]:
+def _in_field(entry: ConfigEntry, key: str) -> Iterator[None]:
     try:
         yield
     except LocalFault as error:
@@ -115,7 +115,7 @@ def _in_field(entry: Entry, key: str) -> Iterator[None]:
 # -- the user ----------------------------------------------------------------------------------------------------------
 
 
-def _check_user(user: Entry, *, personal: bool) -> None:
+def _check_user(user: ConfigEntry, *, personal: bool) -> None:
     """Refuse what kubectl refuses, and the fields that it no longer supports."""
     if provider := user.fields.get("auth-provider"):
         name = str(provider.get("name", "")) if isinstance(provider, dict) else ""
@@ -129,7 +129,7 @@ def _check_user(user: Entry, *, personal: bool) -> None:
         raise LocalFault(f"{user} has a token and a password; only one can be used, so remove the other")
 
 
-def _client_pair(user: Entry) -> tuple[str, str, tuple[Lifetime, ...]]:
+def _client_pair(user: ConfigEntry) -> tuple[str, str, tuple[Lifetime, ...]]:
     certificate, key = material(user, "client-certificate"), material(user, "client-key")
     if not certificate:
         return "", "", ()
@@ -140,7 +140,7 @@ def _client_pair(user: Entry) -> tuple[str, str, tuple[Lifetime, ...]]:
         return chain, secret, (lifetime,)
 
 
-def _impersonation(user: Entry) -> Impersonation | None:
+def _impersonation(user: ConfigEntry) -> Impersonation | None:
     groups, extra = user.fields.get("as-groups") or [], user.fields.get("as-user-extra") or {}
     lists = [groups, *(extra.values() if isinstance(extra, dict) else [None])]
     if not all(isinstance(one, list) and all(isinstance(item, str) for item in one) for one in lists):

@@ -14,7 +14,7 @@ from typing import Any
 
 from failover.kube.connection.certificates import authorities
 from failover.kube.connection.config import token_claims
-from failover.kube.connection.files import Entry, load, material, update_auth_provider
+from failover.kube.connection.files import ConfigEntry, load, material, update_auth_provider
 from failover.kube.connection.plugins import Credential, plain, shortened
 from failover.model.errors import LocalFault
 from failover.secret_files import bearer_token
@@ -28,7 +28,7 @@ EXPIRED = "e30.eyJleHAiOjB9.x"
 """A token with the claims {"exp": 0}, which makes the client refresh."""
 
 
-def oidc_credential(user: Entry, now: float) -> Credential:
+def oidc_credential(user: ConfigEntry, now: float) -> Credential:
     """The user's id-token. An expired one is refreshed, and the new tokens go into the user's file. Blocks; raises LocalFault."""
     stored = _credential(_settings(user))
     if now < stored.renew_at:
@@ -47,7 +47,7 @@ def oidc_credential(user: Entry, now: float) -> Credential:
         ) from None
 
 
-def _settings(user: Entry) -> Entry:
+def _settings(user: ConfigEntry) -> ConfigEntry:
     """The provider's `config` as the file has it now: kubectl and helm refresh tokens too."""
     provider = load([str(user.file)]).entry("user", user.name).fields.get("auth-provider")
     config = provider.get("config") if isinstance(provider, dict) else None
@@ -56,7 +56,7 @@ def _settings(user: Entry) -> Entry:
     return replace(user, fields=config)
 
 
-def _credential(settings: Entry) -> Credential:
+def _credential(settings: ConfigEntry) -> Credential:
     if not settings.text("id-token"):
         return Credential(ends=0.0, renew_at=0.0)
     token = bearer_token(settings.text("id-token"), f"{settings}: id-token")
@@ -66,7 +66,7 @@ def _credential(settings: Entry) -> Credential:
     return Credential(token=token, ends=ends, renew_at=ends - RENEW_AHEAD_S)
 
 
-def _renew(user: Entry, settings: Entry) -> None:
+def _renew(user: ConfigEntry, settings: ConfigEntry) -> None:
     """Saves a new `id-token` and `refresh-token` in the user's file."""
     for key in ("refresh-token", "idp-issuer-url", "client-id"):
         if not settings.text(key):
@@ -90,7 +90,7 @@ def _renew(user: Entry, settings: Entry) -> None:
         raise LocalFault(f"{settings}: the id-token cannot be refreshed at {issuer}: {shortened(plain(why))}")
 
 
-def _trusted(settings: Entry) -> str:
+def _trusted(settings: ConfigEntry) -> str:
     """The certificates that may vouch for the issuer, as PEM: the kubeconfig's, or else the system's."""
     if settings.text(f"{AUTHORITY}-data"):  # for kubectl, it comes before the file
         bundle = material(replace(settings, fields={**settings.fields, AUTHORITY: ""}), AUTHORITY)

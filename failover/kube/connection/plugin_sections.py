@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.kube.connection.config import ExecPlugin
-from failover.kube.connection.files import Entry, beside, text_in
+from failover.kube.connection.files import ConfigEntry, beside, text_in
 from failover.model.errors import LocalFault
 
 VERSIONS = ("client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1")
@@ -18,7 +18,7 @@ EXTENSION = "client.authentication.k8s.io/exec"
 
 
 def plugin_of(
-    user: Entry, cluster: Entry, server: str, authority: bytes, allowed: Sequence[str]
+    user: ConfigEntry, cluster: ConfigEntry, server: str, authority: bytes, allowed: Sequence[str]
 ) -> ExecPlugin | None:
     """The plugin of a user, None without one. Raises LocalFault for one that may not run or makes no sense."""
     section = user.fields.get("exec")
@@ -65,7 +65,7 @@ def _check_mode(section: Mapping[str, Any], version: str, place: str) -> None:
         )
 
 
-def _allowed_command(command: str, user: Entry, allowed: Sequence[str]) -> str:
+def _allowed_command(command: str, user: ConfigEntry, allowed: Sequence[str]) -> str:
     """The absolute path. A bare name means the path with that name that the policy allows, wherever PATH would lead."""
     if "/" in command:
         path = os.path.normpath(beside(user.file, command))
@@ -82,7 +82,7 @@ def _allowed_command(command: str, user: Entry, allowed: Sequence[str]) -> str:
     return found
 
 
-def _cluster_info(cluster: Entry, server: str, authority: bytes) -> dict[str, Any]:
+def _cluster_info(cluster: ConfigEntry, server: str, authority: bytes) -> dict[str, Any]:
     """What `provideClusterInfo` promises: the cluster's entry, and its extension for plugins."""
     named = {
         "server": server,

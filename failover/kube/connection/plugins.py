@@ -89,9 +89,9 @@ async def _run(plugin: ExecPlugin) -> bytes:
     finally:
         stop.set()
         await asyncio.gather(running, return_exceptions=True)
-    if ran.ending is programs.Ending.TOO_MUCH:
+    if ran.ending is programs.ExitCause.TOO_MUCH:
         raise LocalFault(f"printed more than {OUTPUT_MAX >> 10} KiB")
-    if ran.ending is not programs.Ending.EXITED:
+    if ran.ending is not programs.ExitCause.EXITED:
         raise LocalFault(f"took more than {TIMEOUT_S:.0f} s")
     if ran.code:
         said = last_words(ran.complaint[-ERRORS_MAX:])

@@ -17,7 +17,7 @@ from multidict import CIMultiDict
 
 from failover.kube.connection.certificates import tls_context
 from failover.kube.connection.config import ClusterConfig
-from failover.kube.connection.credentials import Credentials, Identity
+from failover.kube.connection.credentials import Credentials, RequestIdentity
 from failover.kube.connection.responses import BodyTooLarge, error_of_exception, error_of_response
 from failover.kube.connection.socks import SocksConnector
 from failover.model.errors import LocalFault, OutcomeUnknown, TargetError, Unavailable
@@ -60,7 +60,7 @@ class _Client:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class ApiResponse:
     """The response of an API server, or of a proxy before it."""
 
     status: int
@@ -96,7 +96,7 @@ class Connection:
         may_hang: bool = False,
         before_send: BeforeSend = None,
         accept: str = "",
-    ) -> Answer:
+    ) -> ApiResponse:
         """The answer, whatever its status. A 401 is asked once more with a new credential, if there can be one.
 
         `path`: as the API server knows it, such as `/readyz`. `timeout_s`: from the connection to the last byte; a
@@ -119,7 +119,7 @@ class Connection:
             else self._open()
         )
 
-        async def send() -> Answer:
+        async def send() -> ApiResponse:
             async with self._answering(
                 client, method, path, body, headers, timeout_s, before_send
             ) as response:
@@ -216,7 +216,7 @@ class Connection:
         why = "wants a user and a password in proxy-url" if error.status == 407 else "does not let us through"
         return LocalFault(f"{name}: the proxy {why}: {error.status} {error.message}", target=name)
 
-    def _tls(self, identity: Identity) -> ssl.SSLContext:
+    def _tls(self, identity: RequestIdentity) -> ssl.SSLContext:
         config = self.config
         if config.expired(self._clock.now().wall.timestamp()):
             sentence = f"the client certificate in the kubeconfig of {config.name} has expired; renew it"
@@ -242,7 +242,7 @@ class Connection:
             await client.close()
 
 
-async def _whole(response: aiohttp.ClientResponse) -> Answer:
+async def _whole(response: aiohttp.ClientResponse) -> ApiResponse:
     """Reads the whole answer. Its body is unzipped piece by piece, so that a small answer cannot fill the memory."""
     parts, size = [], 0
     async for part in response.content.iter_any():
@@ -250,7 +250,7 @@ async def _whole(response: aiohttp.ClientResponse) -> Answer:
         size += len(part)
         if size > BODY_MAX:
             raise BodyTooLarge(f"the answer is larger than {BODY_MAX >> 20} MiB")
-    return Answer(response.status, dict(response.headers), b"".join(parts))
+    return ApiResponse(response.status, dict(response.headers), b"".join(parts))
 
 
 class Transport:

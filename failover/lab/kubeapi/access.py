@@ -8,7 +8,7 @@ from failover.lab.kubeapi.objects import ApiError
 
 
 @dataclass(frozen=True, slots=True)
-class Rule:
+class AccessRule:
     """Allows verbs on resources (`deployments`, `deployments/scale`, `*`), in one namespace if it names one."""
 
     verbs: tuple[str, ...]
@@ -25,13 +25,13 @@ class Attributes:
     namespace: str = ""
 
 
-EVERYTHING = (Rule(("*",), ("*",)),)
+EVERYTHING = (AccessRule(("*",), ("*",)),)
 
 
-class Access:
+class TokenTable:
     """Tokens of one cluster. `users`: token -> (user name, rules)."""
 
-    def __init__(self, users: dict[str, tuple[str, tuple[Rule, ...]]]) -> None:
+    def __init__(self, users: dict[str, tuple[str, tuple[AccessRule, ...]]]) -> None:
         self._users = users
         self._rules = dict(users.values())
 

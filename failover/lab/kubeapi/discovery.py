@@ -7,7 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
-from failover.lab.kubeapi.access import Access, resource_attributes
+from failover.lab.kubeapi.access import TokenTable, resource_attributes
 from failover.lab.kubeapi.kinds import Kind
 from failover.lab.kubeapi.objects import ApiError, ObjectStore
 from failover.lab.kubeapi.protobuf import review_of
@@ -34,10 +34,10 @@ IN_ALL = frozenset(
 VERBS = ["create", "delete", "get", "list", "patch", "update", "watch"]
 
 
-class Discovery:
+class DiscoveryRoutes:
     """The routes that serve no stored objects."""
 
-    def __init__(self, access: Access, version: str, store: ObjectStore) -> None:
+    def __init__(self, access: TokenTable, version: str, store: ObjectStore) -> None:
         self._access, self._version_text, self._store = access, version, store
 
     def routes(self, app: web.Application) -> None:

@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import TextIO
 
 from failover.lab.kubeapi.kinds import CUSTOM, KINDS, defined_kinds
-from failover.lab.kubeapi.objects import Change, Object, ObjectStore
+from failover.lab.kubeapi.objects import LogEntry, Object, ObjectStore
 
 NOT_SAVED = frozenset({"pods", "events"})
 WITH_STATUS = frozenset({"Node", "Namespace", "CustomResourceDefinition"})
 VERSIONS_SKIPPED = 1000
 """Status changes are not saved, so a restored store skips this many versions: it must not hand out a version twice."""
-Key = tuple[str, str, str, str]
+ObjectKey = tuple[str, str, str, str]
 
 
 class Ledger:
@@ -23,7 +23,7 @@ class Ledger:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._last: dict[Key, str] = {}
+        self._last: dict[ObjectKey, str] = {}
         self._file: TextIO | None = None
 
     def restore(self, store: ObjectStore) -> bool:
@@ -40,7 +40,7 @@ class Ledger:
         store.save_change = self._write_change
         return bool(objects)
 
-    def _compact(self, objects: dict[Key, Object]) -> None:
+    def _compact(self, objects: dict[ObjectKey, Object]) -> None:
         """Rewrite the file with one line for each object, and without a torn last line."""
         draft = self._path.with_suffix(".draft")
         draft.write_text(
@@ -50,8 +50,8 @@ class Ledger:
         self._last = {key: _comparable_text(value) for key, value in objects.items()}
         self._file = self._path.open("a", encoding="utf-8", buffering=1)
 
-    def _read(self) -> dict[Key, Object]:
-        found: dict[Key, Object] = {}
+    def _read(self) -> dict[ObjectKey, Object]:
+        found: dict[ObjectKey, Object] = {}
         lines = self._path.read_text(encoding="utf-8").splitlines() if self._path.exists() else []
         for line in lines:
             try:
@@ -66,7 +66,7 @@ class Ledger:
         kinds = KINDS | defined_kinds(definitions, 0.0)
         return {key: value for key, value in found.items() if key[:2] in kinds}
 
-    def _write_change(self, change: Change) -> None:
+    def _write_change(self, change: LogEntry) -> None:
         if change.kind.plural in NOT_SAVED or self._file is None:
             return
         metadata = change.object["metadata"]

@@ -53,7 +53,7 @@ class ApiError(Exception):
 
 
 @dataclass(slots=True)
-class Change:
+class LogEntry:
     """One entry of the log."""
 
     version: int
@@ -78,10 +78,10 @@ class ObjectStore:
     compacted: int = 0
     """No watch can start before this version."""
     items: dict[tuple[str, str], dict[tuple[str, str], Object]] = field(default_factory=dict)
-    log: deque[Change] = field(default_factory=lambda: deque(maxlen=LOG_MAX))
+    log: deque[LogEntry] = field(default_factory=lambda: deque(maxlen=LOG_MAX))
     _waiters: set[asyncio.Future[None]] = field(default_factory=set)
-    on_change: Callable[[Change], None] | None = None
-    save_change: Callable[[Change], None] | None = None
+    on_change: Callable[[LogEntry], None] | None = None
+    save_change: Callable[[LogEntry], None] | None = None
     _custom: dict[tuple[str, str], Kind] = field(default_factory=dict)
     """Kinds that the CustomResourceDefinitions of the cluster bring."""
 
@@ -154,7 +154,7 @@ class ObjectStore:
         del self._of(kind)[namespace, name]
         self.version += 1
         value["metadata"]["resourceVersion"] = str(self.version)
-        self._announce(Change(self.version, "DELETED", kind, value))
+        self._announce(LogEntry(self.version, "DELETED", kind, value))
         return value
 
     def _put(self, kind: Kind, change: str, value: Object) -> Object:
@@ -162,10 +162,10 @@ class ObjectStore:
         metadata = value["metadata"]
         metadata["resourceVersion"] = str(self.version)
         self._of(kind)[metadata.get("namespace", ""), metadata["name"]] = value
-        self._announce(Change(self.version, change, kind, value))
+        self._announce(LogEntry(self.version, change, kind, value))
         return copy.deepcopy(value)
 
-    def _announce(self, change: Change) -> None:
+    def _announce(self, change: LogEntry) -> None:
         if change.kind is CUSTOM:
             self.define_kinds(SERVED_AFTER_S)
         if self.save_change is not None:
@@ -182,7 +182,7 @@ class ObjectStore:
         """The oldest version from which a watch can still start."""
         return self.log[0].version - 1 if len(self.log) == LOG_MAX else self.compacted
 
-    def since(self, version: int, kind: Kind, namespace: str | None) -> list[Change]:
+    def since(self, version: int, kind: Kind, namespace: str | None) -> list[LogEntry]:
         """Changes after a version, of one kind and perhaps one namespace."""
         return [
             change

@@ -12,13 +12,13 @@ from typing import Any
 import yaml
 from aiohttp import web
 
-from failover.lab.kubeapi.access import Access
-from failover.lab.kubeapi.discovery import Discovery
+from failover.lab.kubeapi.access import TokenTable
+from failover.lab.kubeapi.discovery import DiscoveryRoutes
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import ApiError, Object, ObjectStore, qualified
 from failover.lab.kubeapi.selectors import matches_fields, matches_labels, parse_fields
 from failover.lab.kubeapi.tables import table_of, wants_table
-from failover.lab.kubeapi.writes import Write, after_write, created, scale_of
+from failover.lab.kubeapi.writes import WriteRequest, after_write, created, scale_of
 
 PAGE_MAX = 500
 BOOKMARK_S = 2
@@ -27,7 +27,7 @@ NAMESPACES = KINDS["", "namespaces"]
 
 
 @dataclass(frozen=True, slots=True)
-class Admission:
+class AdmissionRequest:
     """A write that admission policies judge. `item`: the object as it would be. `dry_run`: nothing will be stored."""
 
     kind: Kind
@@ -37,21 +37,21 @@ class Admission:
     dry_run: bool = False
 
 
-class Rest:
+class RestRoutes:
     """All routes of one cluster's API server."""
 
     def __init__(
         self,
         store: ObjectStore,
-        access: Access,
-        admit: Callable[[Admission], None],
+        access: TokenTable,
+        admit: Callable[[AdmissionRequest], None],
         version: str = "v1.36.3",
     ) -> None:
         self.store, self.access, self.admit, self.version = store, access, admit, version
 
     def routes(self, app: web.Application) -> None:
         """Add every route."""
-        Discovery(self.access, self.version, self.store).routes(app)
+        DiscoveryRoutes(self.access, self.version, self.store).routes(app)
         for prefix in ("/api/v1", "/apis/{group}/{version}"):
             for base in (
                 prefix + "/namespaces/{namespace}",
@@ -98,7 +98,7 @@ class Rest:
         item = created(kind, await _json(request), manager)
         self._require_namespace(kind, namespace or "")
         dry_run = request.query.get("dryRun") == "All"
-        self.admit(Admission(kind, "", manager, item, dry_run))
+        self.admit(AdmissionRequest(kind, "", manager, item, dry_run))
         if not dry_run:
             item = self.store.create(kind, namespace or "", self._with_token(kind, item))
         return web.json_response(item, status=201)
@@ -200,7 +200,7 @@ class Rest:
 
     async def _write(self, request: web.Request, kind: Kind, position: tuple[str, str, str]) -> web.Response:
         namespace, name, subresource = position
-        write = Write(
+        write = WriteRequest(
             kind=kind,
             method=request.method,
             content=request.content_type,
@@ -216,7 +216,7 @@ class Rest:
         if before is None:
             self._require_namespace(kind, namespace)
         dry_run = request.query.get("dryRun") == "All"
-        self.admit(Admission(kind, subresource, write.manager, after, dry_run))
+        self.admit(AdmissionRequest(kind, subresource, write.manager, after, dry_run))
         if not dry_run:
             after = (
                 self.store.create(kind, namespace, self._with_token(kind, after))

@@ -13,7 +13,7 @@ TEMPLATE = "lab/template"
 
 
 @dataclass(frozen=True, slots=True)
-class Rollout:
+class RolloutStep:
     """What to do now: stop these pods, and create so many."""
 
     stop: tuple[Object, ...]
@@ -26,7 +26,7 @@ def template_hash(item: Object) -> str:
     return f"{zlib.crc32(text.encode()):08x}"
 
 
-def next_step(kind: Kind, item: Object, pods: Sequence[Object], wanted: int) -> Rollout:
+def next_step(kind: Kind, item: Object, pods: Sequence[Object], wanted: int) -> RolloutStep:
     """A step of a rolling update: a Deployment starts a quarter more first, others replace one pod after the other.
 
     A ReplicaSet keeps the pods that it has.
@@ -36,14 +36,14 @@ def next_step(kind: Kind, item: Object, pods: Sequence[Object], wanted: int) -> 
     new = [pod for pod in pods if kind.kind == "ReplicaSet" or pod["metadata"]["labels"][TEMPLATE] == present]
     old = [pod for pod in pods if pod not in new]
     if not old:
-        return Rollout(tuple(new[wanted:]), max(0, wanted - len(new)))
+        return RolloutStep(tuple(new[wanted:]), max(0, wanted - len(new)))
     rolling = kind.kind == "Deployment" or kind.custom
     surge = -(-wanted // 4) if rolling else 0
     spare = sum(map(_is_ready, pods)) - (wanted - (wanted // 4 if rolling else 1))
     waiting = [pod for pod in old if not _is_ready(pod)]
     ready = [pod for pod in old if _is_ready(pod)]
     stop = (*new[wanted:], *waiting, *ready[: max(0, spare)])
-    return Rollout(stop, max(0, min(wanted - len(new), wanted + surge - len(pods))))
+    return RolloutStep(stop, max(0, min(wanted - len(new), wanted + surge - len(pods))))
 
 
 def status_counts(kind: Kind, item: Object, pods: Sequence[Object], nodes: int) -> dict[str, int]:

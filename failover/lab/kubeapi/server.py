@@ -18,11 +18,11 @@ from failover.kube.fence import (
     NO_EPOCH,
     OBJECTS_FENCE,
 )
-from failover.lab.kubeapi.access import Access
+from failover.lab.kubeapi.access import TokenTable
 from failover.lab.kubeapi.kinds import ADMISSION, KINDS
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ApiError, ObjectStore, qualified
-from failover.lab.kubeapi.rest import Admission, Rest
+from failover.lab.kubeapi.rest import AdmissionRequest, RestRoutes
 
 POD_PROXY = "/api/v1/namespaces/{namespace}/pods/https:{pod}:{port}/proxy"
 BODY_MAX = 2 * 1024 * 1024
@@ -64,7 +64,7 @@ class ApiServer:
     def __init__(
         self,
         store: ObjectStore,
-        access: Access,
+        access: TokenTable,
         kubelets: Kubelets,
         *,
         host: str,
@@ -76,7 +76,7 @@ class ApiServer:
         self.pod_pages: dict[str, Callable[[web.Request], Awaitable[web.Response]]] = {}
         """By path in a pod: what answers a GET through the pods' proxy. Set it before the start."""
         self._host, self._port, self._tls = host, port, tls
-        self._rest = Rest(store, access, self.admit)
+        self._rest = RestRoutes(store, access, self.admit)
         self._runner: web.AppRunner | None = None
         self._task: asyncio.Task[None] | None = None
 
@@ -119,7 +119,7 @@ class ApiServer:
         access.require(user, "get", KINDS["", "pods"], asked["namespace"], asked["pod"], "proxy")
         return await self.pod_pages[path](request)
 
-    def admit(self, write: Admission) -> None:
+    def admit(self, write: AdmissionRequest) -> None:
         """Decide as the admission policies of `failover rbac --fence` do in a real cluster, if they are installed here."""
         scales = (write.subresource == "scale" or write.kind.plural in FENCED) and write.manager.startswith(
             "failover-e"
@@ -173,7 +173,7 @@ class ApiServer:
         return await handler(request)
 
 
-def _denied(write: Admission, policy: str, message: str) -> ApiError:
+def _denied(write: AdmissionRequest, policy: str, message: str) -> ApiError:
     """The answer of a real server when an admission policy denies a request."""
     what = f'{qualified(write.kind)} "{write.item["metadata"]["name"]}"'
     by = f"ValidatingAdmissionPolicy '{policy}' with binding '{policy}' denied request"

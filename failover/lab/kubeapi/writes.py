@@ -13,7 +13,7 @@ from failover.lab.kubeapi.server_side_apply import ApplyConflict, apply, note_sc
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Write:
+class WriteRequest:
     """One request that changes an object. `content`: its media type."""
 
     kind: Kind
@@ -31,7 +31,7 @@ class Write:
         return self.method == "PATCH" and "apply-patch" in self.content
 
 
-def after_write(write: Write, before: Object | None) -> Object:
+def after_write(write: WriteRequest, before: Object | None) -> Object:
     """The whole object. `before`: as it is, not changed; None if it does not exist. Raises ApiError."""
     kind = write.kind
     if write.applies and not write.subresource:
@@ -54,7 +54,7 @@ def created(kind: Kind, body: Object, manager: str) -> Object:
     return note_update({"metadata": {}}, item, manager, keyed=not kind.custom)
 
 
-def _applied(write: Write, before: Object | None) -> Object:
+def _applied(write: WriteRequest, before: Object | None) -> Object:
     kind, sent = (
         write.kind,
         {**write.body, "metadata": {**(write.body.get("metadata") or {}), "name": write.name}},
@@ -93,7 +93,7 @@ def _field_conflict(error: ApplyConflict) -> ApiError:
     return ApiError(409, "Conflict", message, causes=tuple(causes))
 
 
-def _updated(write: Write, before: Object) -> Object:
+def _updated(write: WriteRequest, before: Object) -> Object:
     """After an update or a patch of an object that exists."""
     view = scale_of(write.kind, before) if write.subresource == "scale" else copy.deepcopy(before)
     if write.method == "PUT":

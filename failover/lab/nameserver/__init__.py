@@ -4,8 +4,8 @@ It shares no code with the product's adapter (`failover.dnszones`). Both are wri
 each other.
 """
 
-from failover.lab.nameserver.content import Content, empty_zone
+from failover.lab.nameserver.content import ZoneContent, empty_zone
 from failover.lab.nameserver.faults import Faults
 from failover.lab.nameserver.server import NameServer
 
-__all__ = ["Content", "Faults", "NameServer", "empty_zone"]
+__all__ = ["Faults", "NameServer", "ZoneContent", "empty_zone"]

@@ -18,13 +18,13 @@ import dns.rrset
 import dns.update
 
 SOA_TTL, NEGATIVE_TTL = 60, 5
-Key = tuple[dns.name.Name, dns.rdatatype.RdataType]
+RRsetKey = tuple[dns.name.Name, dns.rdatatype.RdataType]
 CNAME_CHAIN_MAX = 8
 _APEX_KEPT = (dns.rdatatype.SOA, dns.rdatatype.NS)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Records:
+class RRset:
     """The content of one RRset. `ttl` in seconds; `rdatas` is never empty.
 
     `choices`: (weight, records) of a weighted set. Each answer contains one choice; if all weights are 0, they are
@@ -47,7 +47,7 @@ class Records:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answer:
+class QueryAnswer:
     """The answer to a query. `authoritative` is False only for a referral."""
 
     rcode: dns.rcode.Rcode
@@ -57,11 +57,11 @@ class Answer:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Content:
+class ZoneContent:
     """One version of a zone. An update creates the next version."""
 
     apex: dns.name.Name
-    records: Mapping[Key, Records] = field(repr=False)
+    records: Mapping[RRsetKey, RRset] = field(repr=False)
 
     @property
     def serial(self) -> int:
@@ -100,14 +100,14 @@ class Content:
             return None
         return dns.rrset.from_rdata_list(name, records.ttl, sorted(records.given))
 
-    def query(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> Answer:
+    def query(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> QueryAnswer:
         """Answer a query for a name of this zone."""
         answer: list[dns.rrset.RRset] = []
         for _ in range(CNAME_CHAIN_MAX):
             cut = self._delegation(name)
             if cut is not None:
                 referral = () if answer else (cut,)
-                return Answer(
+                return QueryAnswer(
                     rcode=dns.rcode.NOERROR,
                     answer=tuple(answer),
                     authority=referral,
@@ -115,16 +115,16 @@ class Content:
                 )
             found = self._at(name, kind)
             if found:
-                return Answer(rcode=dns.rcode.NOERROR, answer=(*answer, *found))
+                return QueryAnswer(rcode=dns.rcode.NOERROR, answer=(*answer, *found))
             alias = self.rrset(name, dns.rdatatype.CNAME)
             if alias is None:
                 rcode = dns.rcode.NOERROR if self.source(name) in self.names else dns.rcode.NXDOMAIN
-                return Answer(rcode=rcode, answer=tuple(answer), authority=(self._negative(),))
+                return QueryAnswer(rcode=rcode, answer=tuple(answer), authority=(self._negative(),))
             answer.append(alias)
             name = alias[0].target.canonicalize()
             if not name.is_subdomain(self.apex):
                 break
-        return Answer(rcode=dns.rcode.NOERROR, answer=tuple(answer))
+        return QueryAnswer(rcode=dns.rcode.NOERROR, answer=tuple(answer))
 
     def _at(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> list[dns.rrset.RRset]:
         source = self.source(name)
@@ -150,7 +150,7 @@ class Content:
         soa.update_ttl(min(soa.ttl, int(soa[0].minimum)))
         return soa
 
-    def updated(self, message: dns.update.UpdateMessage) -> tuple[dns.rcode.Rcode, "Content"]:
+    def updated(self, message: dns.update.UpdateMessage) -> tuple[dns.rcode.Rcode, "ZoneContent"]:
         """Apply the whole update or nothing. Returns the answer code and the next version, which is this one if nothing
         changed.
         """
@@ -172,7 +172,7 @@ class Content:
     def _prerequisites(self, prerequisites: Iterable[dns.rrset.RRset]) -> dns.rcode.Rcode:
         """Check the prerequisites in order (RFC 2136 section 3.2). Values are compared at the end, as whole RRsets."""
         owners = {owner for owner, _ in self.records}
-        values: dict[Key, set[dns.rdata.Rdata]] = {}
+        values: dict[RRsetKey, set[dns.rdata.Rdata]] = {}
         for rrset in prerequisites:
             if not rrset.name.is_subdomain(self.apex):
                 return dns.rcode.NOTZONE
@@ -192,7 +192,7 @@ class Content:
                 return dns.rcode.NXRRSET
         return dns.rcode.NOERROR
 
-    def _apply(self, records: dict[Key, Records], name: dns.name.Name, rrset: dns.rrset.RRset) -> None:
+    def _apply(self, records: dict[RRsetKey, RRset], name: dns.name.Name, rrset: dns.rrset.RRset) -> None:
         kind, at_apex = rrset.rdtype, name == self.apex
         if rrset.deleting == dns.rdataclass.ANY:
             for key in [key for key in records if key[0] == name and kind in (key[1], dns.rdatatype.ANY)]:
@@ -210,7 +210,7 @@ class Content:
         else:
             self._add(records, name, rrset)
 
-    def _add(self, records: dict[Key, Records], name: dns.name.Name, rrset: dns.rrset.RRset) -> None:
+    def _add(self, records: dict[RRsetKey, RRset], name: dns.name.Name, rrset: dns.rrset.RRset) -> None:
         """Add records. A CNAME beside other data, and other data beside a CNAME, are ignored (RFC 2136 section
         3.4.2.2).
         """
@@ -223,16 +223,16 @@ class Content:
             return
         old = records.get((name, kind))
         kept = old.rdatas if old is not None and kind != dns.rdatatype.CNAME else frozenset()
-        records[(name, kind)] = Records(ttl=rrset.ttl, rdatas=kept | set(rrset))
+        records[(name, kind)] = RRset(ttl=rrset.ttl, rdatas=kept | set(rrset))
 
-    def _next_serial(self) -> "Content":
+    def _next_serial(self) -> "ZoneContent":
         key = (self.apex, dns.rdatatype.SOA)
         serial = self.serial % 0xFFFFFFFF + 1  # RFC 1982: never 0
         soa = replace(self.records[key], rdatas=frozenset({self._soa.replace(serial=serial)}))
         return replace(self, records={**self.records, key: soa})
 
 
-def empty_zone(apex: str, *, name_servers: Iterable[str] = ("ns1",), address: str = "") -> Content:
+def empty_zone(apex: str, *, name_servers: Iterable[str] = ("ns1",), address: str = "") -> ZoneContent:
     """Create a zone with SOA and NS records, serial 1.
 
     `name_servers`: names, relative to the apex or absolute. `address`: IPv4 address of all of them, if given.
@@ -248,18 +248,16 @@ def empty_zone(apex: str, *, name_servers: Iterable[str] = ("ns1",), address: st
         dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.NS, server.to_text()) for server in servers
     )
     records = {
-        (origin, dns.rdatatype.SOA): Records(ttl=SOA_TTL, rdatas=frozenset({soa})),
-        (origin, dns.rdatatype.NS): Records(ttl=SOA_TTL, rdatas=ns),
+        (origin, dns.rdatatype.SOA): RRset(ttl=SOA_TTL, rdatas=frozenset({soa})),
+        (origin, dns.rdatatype.NS): RRset(ttl=SOA_TTL, rdatas=ns),
     }
     if address:
         own = dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.A, address)
-        records |= {
-            (name, dns.rdatatype.A): Records(ttl=SOA_TTL, rdatas=frozenset({own})) for name in servers
-        }
-    return Content(apex=origin, records=records)
+        records |= {(name, dns.rdatatype.A): RRset(ttl=SOA_TTL, rdatas=frozenset({own})) for name in servers}
+    return ZoneContent(apex=origin, records=records)
 
 
-def with_records(content: Content, name: str, kind: str, ttl: int, *values: str) -> Content:
+def with_records(content: ZoneContent, name: str, kind: str, ttl: int, *values: str) -> ZoneContent:
     """The next version with one RRset replaced, outside of any protocol. `name`: relative to the apex or absolute."""
     owner = dns.name.from_text(name, content.apex).canonicalize()
     number = dns.rdatatype.from_text(kind)
@@ -267,7 +265,7 @@ def with_records(content: Content, name: str, kind: str, ttl: int, *values: str)
         dns.rdata.from_text(dns.rdataclass.IN, number, value, content.apex, relativize=False)
         for value in values
     )
-    records = {**content.records, (owner, number): Records(ttl=ttl, rdatas=rdatas)}
+    records = {**content.records, (owner, number): RRset(ttl=ttl, rdatas=rdatas)}
     if not rdatas:
         del records[(owner, number)]
     return replace(content, records=records)._next_serial()

@@ -16,7 +16,7 @@ import dns.rrset
 import dns.tsig
 import dns.update
 
-from failover.lab.nameserver.content import Content
+from failover.lab.nameserver.content import ZoneContent
 from failover.lab.nameserver.faults import Faults
 from failover.lab.nameserver.plain import plain_answer
 
@@ -27,7 +27,7 @@ FENCE_LABEL = b"_failover-fence"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outcome:
+class MessageResult:
     """The result of one message.
 
     * `wire`: the answer, None for none.
@@ -36,7 +36,7 @@ class Outcome:
     """
 
     wire: bytes | None
-    content: Content | None = None
+    content: ZoneContent | None = None
     refused: tuple[str, str, str] | None = None
 
 
@@ -57,18 +57,18 @@ class Responder:
     def respond(
         self,
         wire: bytes,
-        zones: Mapping[dns.name.Name, Content],
+        zones: Mapping[dns.name.Name, ZoneContent],
         faults: Faults,
         *,
         accepts_updates: bool,
         throttled: Callable[[], bool],
         max_size: int,
-    ) -> Outcome:
+    ) -> MessageResult:
         """Answer one message. `throttled()` is called once for each update that would be applied."""
         if len(wire) < 12 or wire[2] & 0x80:
-            return Outcome(wire=None)  # too short to answer, or itself an answer
+            return MessageResult(wire=None)  # too short to answer, or itself an answer
         if not faults.servfail and (plain := plain_answer(wire, zones, max_size=max_size)) is not None:
-            return Outcome(wire=plain)
+            return MessageResult(wire=plain)
         return self.respond_in_full(
             wire, zones, faults, accepts_updates=accepts_updates, throttled=throttled, max_size=max_size
         )
@@ -76,22 +76,22 @@ class Responder:
     def respond_in_full(
         self,
         wire: bytes,
-        zones: Mapping[dns.name.Name, Content],
+        zones: Mapping[dns.name.Name, ZoneContent],
         faults: Faults,
         *,
         accepts_updates: bool,
         throttled: Callable[[], bool],
         max_size: int,
-    ) -> Outcome:
+    ) -> MessageResult:
         """Answer any kind of message, with dnspython's parser."""
         try:
             message = self._parse(wire, faults)
         except _TsigFault as fault:
-            return Outcome(wire=_refuse_signature(wire, fault.error))
+            return MessageResult(wire=_refuse_signature(wire, fault.error))
         except (dns.exception.DNSException, ValueError, NotImplementedError):
-            return Outcome(wire=_header_only_answer(wire, dns.rcode.FORMERR))
+            return MessageResult(wire=_header_only_answer(wire, dns.rcode.FORMERR))
         answer = dns.message.make_response(message, our_payload=1232)
-        content: Content | None = None
+        content: ZoneContent | None = None
         refused: tuple[str, str, str] | None = None
         if faults.servfail:
             answer.set_rcode(dns.rcode.SERVFAIL)
@@ -100,19 +100,19 @@ class Responder:
         elif isinstance(message, dns.update.UpdateMessage):
             if faults.drop_updates > 0:
                 faults.drop_updates -= 1
-                return Outcome(wire=None)
+                return MessageResult(wire=None)
             rcode, content = _apply_update(message, zones, faults, accepts_updates, throttled)
             answer.set_rcode(rcode)
             if rcode in PREREQUISITE_FAILED:
                 refused = (dns.rcode.to_text(rcode), *_fences(message, zones))
             if content is not None and faults.lose_answers > 0:
                 faults.lose_answers -= 1
-                return Outcome(wire=None, content=content)
+                return MessageResult(wire=None, content=content)
         else:
             answer.set_rcode(dns.rcode.NOTIMP)
         limit = min(max_size, message.payload if message.edns >= 0 else 512) if max_size < 65535 else 65535
         wire = answer.to_wire(max_size=limit, prefer_truncation=True)
-        return Outcome(wire=wire, content=content, refused=refused)
+        return MessageResult(wire=wire, content=content, refused=refused)
 
     def _parse(self, wire: bytes, faults: Faults) -> dns.message.Message:
         try:
@@ -133,7 +133,7 @@ class Responder:
 
 
 def _answer_question(
-    message: dns.message.Message, answer: dns.message.Message, zones: Mapping[dns.name.Name, Content]
+    message: dns.message.Message, answer: dns.message.Message, zones: Mapping[dns.name.Name, ZoneContent]
 ) -> None:
     if len(message.question) != 1:
         answer.set_rcode(dns.rcode.FORMERR)
@@ -152,7 +152,7 @@ def _answer_question(
         answer.flags |= dns.flags.AA
 
 
-def _zone_of(name: dns.name.Name, zones: Mapping[dns.name.Name, Content]) -> Content | None:
+def _zone_of(name: dns.name.Name, zones: Mapping[dns.name.Name, ZoneContent]) -> ZoneContent | None:
     """The closest zone above a name."""
     return max(
         (content for apex, content in zones.items() if name.is_subdomain(apex)),
@@ -163,11 +163,11 @@ def _zone_of(name: dns.name.Name, zones: Mapping[dns.name.Name, Content]) -> Con
 
 def _apply_update(
     message: dns.update.UpdateMessage,
-    zones: Mapping[dns.name.Name, Content],
+    zones: Mapping[dns.name.Name, ZoneContent],
     faults: Faults,
     accepts_updates: bool,
     throttled: Callable[[], bool],
-) -> tuple[dns.rcode.Rcode, Content | None]:
+) -> tuple[dns.rcode.Rcode, ZoneContent | None]:
     if len(message.zone) != 1:
         return dns.rcode.FORMERR, None
     content = zones.get(message.zone[0].name.canonicalize())
@@ -185,7 +185,7 @@ def _apply_update(
     return rcode, following
 
 
-def _fences(message: dns.update.UpdateMessage, zones: Mapping[dns.name.Name, Content]) -> tuple[str, str]:
+def _fences(message: dns.update.UpdateMessage, zones: Mapping[dns.name.Name, ZoneContent]) -> tuple[str, str]:
     """Texts of the fence in the update, and of the zone's present fence at that name; "" for none."""
     for rrset in message.update:
         if rrset.rdtype == dns.rdatatype.TXT and len(rrset) and rrset.name.labels[0] == FENCE_LABEL:

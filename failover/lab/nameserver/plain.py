@@ -11,7 +11,7 @@ import dns.exception
 import dns.name
 import dns.rdatatype
 
-from failover.lab.nameserver.content import Content
+from failover.lab.nameserver.content import ZoneContent
 
 _HEADER = Struct("!HHHHHH")
 _RECORD = Struct("!HHHIH")
@@ -26,7 +26,7 @@ _OUR_OPT = b"\x00\x00\x29\x04\xd0\x00\x00\x00\x00\x00\x00"
 """EDNS 0 with 1,232 bytes and no options."""
 
 
-def plain_answer(wire: bytes, zones: Mapping[dns.name.Name, Content], *, max_size: int) -> bytes | None:
+def plain_answer(wire: bytes, zones: Mapping[dns.name.Name, ZoneContent], *, max_size: int) -> bytes | None:
     """The answer to a simple query, or None if the full parser must handle it."""
     if len(wire) < _HEADER.size + 5:
         return None
@@ -60,7 +60,7 @@ def _payload(rest: bytes, additional: int) -> int:
 
 
 def _records(
-    name: dns.name.Name, kind: dns.rdatatype.RdataType, zones: Mapping[dns.name.Name, Content]
+    name: dns.name.Name, kind: dns.rdatatype.RdataType, zones: Mapping[dns.name.Name, ZoneContent]
 ) -> tuple[int, bytes] | None:
     """(number of records, their bytes) of an RRset without weights in the closest zone; None if there is none."""
     above = name

@@ -9,7 +9,7 @@ import dns.name
 import dns.rcode
 import dns.tsig
 
-from failover.lab.nameserver.content import Content, with_records
+from failover.lab.nameserver.content import ZoneContent, with_records
 from failover.lab.nameserver.faults import Faults
 from failover.lab.nameserver.messages import Responder
 from failover.lab.refusals import OnRefused, ignore_refusal
@@ -32,7 +32,7 @@ class NameServer:
 
     def __init__(
         self,
-        zones: Iterable[Content],
+        zones: Iterable[ZoneContent],
         *,
         keys: Iterable[dns.tsig.Key] = (),
         address: str = "127.0.0.1",
@@ -63,11 +63,11 @@ class NameServer:
         """Set the delay of all secondaries for future versions."""
         self._secondaries = [(secondary, lag_s) for secondary, _ in self._secondaries]
 
-    def content(self, apex: str) -> Content:
+    def content(self, apex: str) -> ZoneContent:
         """The version of a zone that is served now. Raises KeyError."""
         return self._zones[dns.name.from_text(apex).canonicalize()]
 
-    def take(self, content: Content) -> None:
+    def take(self, content: ZoneContent) -> None:
         """Serve this version from now on, unless the fault `frozen_content` is on."""
         if not self.faults.frozen_content:
             self._zones[content.apex] = content
@@ -103,7 +103,7 @@ class NameServer:
         await cancel_and_wait(*self._connections)
         self._udp = self._tcp = None
 
-    def _publish(self, content: Content) -> None:
+    def _publish(self, content: ZoneContent) -> None:
         self._zones[content.apex] = content
         loop = asyncio.get_running_loop()
         for secondary, lag_s in self._secondaries:

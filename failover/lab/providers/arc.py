@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from aiohttp import web
 
 from failover.lab.providers.signatures import signature_problem
-from failover.lab.providers.switches import TOKEN, Place, Row, SwitchFake
+from failover.lab.providers.switches import TOKEN, MemberSetup, Row, SwitchFake
 
 REGIONS = ("us-east-1", "us-west-2", "eu-west-1", "ap-northeast-1", "ap-southeast-2")
 PANEL = "arn:aws:route53-recovery-control::111122223333:controlpanel/lab"
@@ -32,7 +32,7 @@ class ArcFake(SwitchFake):
         self.wait_s, self._waits_until = 0.0, 0.0
 
     @staticmethod
-    def written(name: str, places: Sequence[Place]) -> Row:
+    def written(name: str, places: Sequence[MemberSetup]) -> Row:
         controls = [
             {
                 "ControlPanelArn": PANEL,

@@ -11,7 +11,7 @@ from typing import Any
 from aiohttp import web
 
 from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION
-from failover.lab.providers.shared import Key, ServedRecords
+from failover.lab.providers.shared import RecordKey, ServedRecords
 from failover.lab.providers.token_zone import TokenZone
 
 VERSION, RECORDS_MAX = "2018-05-01", 20
@@ -34,10 +34,10 @@ class AzureFake(TokenZone):
 
     def __init__(self, apex: str, **options: Any) -> None:
         super().__init__(apex, **options)
-        self.sets: dict[Key, dict[str, Any]] = {}
-        self.written: list[Key] = []
-        self.before_write: Callable[[Key], None] = lambda _: None
-        self._etags: dict[Key, str] = {}
+        self.sets: dict[RecordKey, dict[str, Any]] = {}
+        self.written: list[RecordKey] = []
+        self.before_write: Callable[[RecordKey], None] = lambda _: None
+        self._etags: dict[RecordKey, str] = {}
         group = f"/subscriptions/{AZURE_SUBSCRIPTION}/resourceGroups/{AZURE_GROUP}"
         self._id = f"{group}/providers/Microsoft.Network/dnszones/{self.apex}"
 
@@ -73,7 +73,7 @@ class AzureFake(TokenZone):
             }
             self.name_servers.publish(served)
 
-    def _write(self, key: Key, properties: dict[str, Any] | None) -> None:
+    def _write(self, key: RecordKey, properties: dict[str, Any] | None) -> None:
         self.sets.pop(key, None)
         self._etags.pop(key, None)
         if properties is not None:
@@ -83,7 +83,7 @@ class AzureFake(TokenZone):
     def _relative(self, name: str) -> str:
         return "@" if name == f"{self.apex}." else name.removesuffix(f".{self.apex}.")
 
-    def _fqdn(self, key: Key) -> str:
+    def _fqdn(self, key: RecordKey) -> str:
         return f"{key[0]}.{self.apex}.".removeprefix("@.")
 
     # -- the API -------------------------------------------------------------------------------------------------------
@@ -131,7 +131,7 @@ class AzureFake(TokenZone):
                 )
         return _own_error(400, "BadRequest", "The request is invalid.")
 
-    def _apex_sets(self) -> dict[Key, dict[str, Any]]:
+    def _apex_sets(self) -> dict[RecordKey, dict[str, Any]]:
         """The two record sets that Azure creates with a zone, and lists with the others."""
         servers = self.name_servers.names
         return {
@@ -139,7 +139,7 @@ class AzureFake(TokenZone):
             ("@", "SOA"): {"TTL": 3600, "SOARecord": {"host": servers[0], "serialNumber": 1}},
         }
 
-    def _document(self, key: Key) -> dict[str, Any]:
+    def _document(self, key: RecordKey) -> dict[str, Any]:
         told = {
             "targetResource": {},
             **(self.sets.get(key) or self._apex_sets()[key]),
@@ -163,7 +163,7 @@ class AzureFake(TokenZone):
         return web.json_response(page)
 
     def _change(
-        self, headers: Mapping[str, str], key: Key, properties: dict[str, Any] | None
+        self, headers: Mapping[str, str], key: RecordKey, properties: dict[str, Any] | None
     ) -> web.Response:
         if (refusal := self._refusal(headers, key, properties)) is not None:
             return refusal
@@ -175,7 +175,7 @@ class AzureFake(TokenZone):
         return web.json_response(self._document(key), status=200 if existed else 201)
 
     def _refusal(
-        self, headers: Mapping[str, str], key: Key, properties: Mapping[str, Any] | None
+        self, headers: Mapping[str, str], key: RecordKey, properties: Mapping[str, Any] | None
     ) -> web.Response | None:
         (name, kind), etag = key, self._etags.get(key)
         if self.faults.denied:

@@ -12,10 +12,10 @@ from typing import Any
 
 from aiohttp import web
 
-from failover.lab.providers.clouddns_records import Refused, apply
+from failover.lab.providers.clouddns_records import CloudDnsRefusal, apply
 from failover.lab.providers.clouddns_routing import as_listed, served
 from failover.lab.providers.service_account import Account
-from failover.lab.providers.shared import Bucket, Key, ServedRecords, ZoneServers
+from failover.lab.providers.shared import Bucket, RecordKey, ServedRecords, ZoneServers
 from failover.lab.providers.standin import StandIn
 from failover.lab.refusals import FENCE_PREFIX, fence_text
 
@@ -116,7 +116,7 @@ class CloudDNSFake(StandIn):
         if not self.faults.frozen:
             self.name_servers.publish(self._served())
 
-    def _served(self) -> dict[Key, ServedRecords]:
+    def _served(self) -> dict[RecordKey, ServedRecords]:
         return served(
             self.rrsets.values(), apex=self.apex, unhealthy=self.unhealthy, asker_region=self.asker_region
         )
@@ -225,7 +225,7 @@ class CloudDNSFake(StandIn):
             after = apply(asked, self.rrsets, apex=self.apex, quota=self.quota)
         except ValueError:
             return _error(400, "parseError", "Parse Error")
-        except Refused as error:
+        except CloudDnsRefusal as error:
             self._report_refused_fence(error.reason, asked)
             return _error(error.status, error.reason, error.sentence)
         number = str(next(self._change_numbers))

@@ -37,7 +37,7 @@ KINDS = frozenset(
 )
 
 
-class Refused(Exception):
+class CloudDnsRefusal(Exception):
     """The request is refused. Nothing was changed."""
 
     def __init__(self, status: int, reason: str, sentence: str) -> None:
@@ -55,20 +55,20 @@ def apply(
     """Apply the whole change. Returns the new record sets. Raises Refused."""
     deletions, additions = asked.get("deletions", []), asked.get("additions", [])
     if not deletions and not additions:
-        raise Refused(400, "required", "A change needs additions or deletions.")
+        raise CloudDnsRefusal(400, "required", "A change needs additions or deletions.")
     _check_quota(deletions, additions, quota)
     after = dict(rrsets)
     for index, item in enumerate(deletions):
         key = (item["name"], item["type"])
         what = f"The resource 'entity.change.deletions[{index}]' named '{key[0]} ({key[1]})'"
         if key not in after:
-            raise Refused(404, "notFound", f"{what} does not exist.")
+            raise CloudDnsRefusal(404, "notFound", f"{what} does not exist.")
         if not _matches(after[key], item):
-            raise Refused(
+            raise CloudDnsRefusal(
                 412, "conditionNotMet", f"Precondition not met for 'entity.change.deletions[{index}]'."
             )
         if key[0] == apex and key[1] in ("NS", "SOA"):
-            raise Refused(400, "invalidZoneApex", f"{what} stays at the apex.")
+            raise CloudDnsRefusal(400, "invalidZoneApex", f"{what} stays at the apex.")
         del after[key]
     for index, item in enumerate(additions):
         _check_addition(item, index, apex=apex, quota=quota)
@@ -77,12 +77,12 @@ def apply(
             sentence = (
                 f"The resource 'entity.change.additions[{index}]' named '{key[0]} ({key[1]})' already exists"
             )
-            raise Refused(409, "alreadyExists", sentence)
+            raise CloudDnsRefusal(409, "alreadyExists", sentence)
         after[key] = {"kind": "dns#resourceRecordSet", **item}
     for item in additions:
         beside = {kind for name, kind in after if name == item["name"]}
         if "CNAME" in beside and len(beside) > 1:
-            raise Refused(
+            raise CloudDnsRefusal(
                 400,
                 "cnameResourceRecordSetConflict",
                 f"The resource record set '{item['name']}' is invalid because a CNAME cannot stand beside others.",
@@ -98,7 +98,7 @@ def _check_quota(deletions: list[Any], additions: list[Any], quota: Mapping[str,
         (size, "totalRrdataSizePerChange"),
     ):
         if count > quota[name]:
-            raise Refused(
+            raise CloudDnsRefusal(
                 403, "quotaExceeded", f"entity.change: {count} is over the quota {name} ({quota[name]})"
             )
 
@@ -133,15 +133,15 @@ def _check_addition(item: Mapping[str, Any], index: int, *, apex: str, quota: Ma
     where = f"'entity.change.additions[{index}]"
     name, kind, policy = item.get("name", ""), item.get("type", ""), item.get("routingPolicy")
     if name != apex and not name.endswith(f".{apex}"):
-        raise Refused(400, "invalid", f"Invalid value for {where}.name': '{name}' is not in {apex}")
+        raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.name': '{name}' is not in {apex}")
     if kind not in KINDS:
-        raise Refused(400, "invalid", f"Invalid value for {where}.type': '{kind}'")
+        raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.type': '{kind}'")
     if kind == "CNAME" and name == apex:
-        raise Refused(400, "invalidZoneApex", f"{where}' is a CNAME at the apex")
+        raise CloudDnsRefusal(400, "invalidZoneApex", f"{where}' is a CNAME at the apex")
     if not isinstance(item.get("ttl"), int) or item["ttl"] < 0:
-        raise Refused(400, "invalid", f"Invalid value for {where}.ttl'")
+        raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.ttl'")
     if (policy is None) is not bool(item.get("rrdatas")):
-        raise Refused(400, "invalid", f"{where}' has rrdatas or a routingPolicy, one of them")
+        raise CloudDnsRefusal(400, "invalid", f"{where}' has rrdatas or a routingPolicy, one of them")
     if policy is not None:
         _check_policy(policy, kind, where=where, quota=quota)
     for one in [item] if policy is None else items_of(policy):
@@ -151,7 +151,7 @@ def _check_addition(item: Mapping[str, Any], index: int, *, apex: str, quota: Ma
 def _check_policy(policy: Mapping[str, Any], kind: str, *, where: str, quota: Mapping[str, int]) -> None:
     named = [name for name in POLICIES if name in policy]
     if len(named) != 1:
-        raise Refused(400, "invalid", f"{where}.routingPolicy' has one of {', '.join(POLICIES)}")
+        raise CloudDnsRefusal(400, "invalid", f"{where}.routingPolicy' has one of {', '.join(POLICIES)}")
     items, paired = items_of(policy), "primaryBackup" in policy
     locations = [] if "wrr" in policy else [one.get("location") for one in items[paired:]]
     if (
@@ -161,21 +161,23 @@ def _check_policy(policy: Mapping[str, Any], kind: str, *, where: str, quota: Ma
         or len(set(locations)) != len(locations)
         or not 0 <= policy[named[0]].get("trickleTraffic", 0) <= 1
     ):
-        raise Refused(400, "invalid", f"Invalid value for {where}.routingPolicy.{named[0]}'")
+        raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.routingPolicy.{named[0]}'")
     if kind not in ("A", "AAAA") and any("healthCheckedTargets" in one for one in items):
-        raise Refused(400, "invalid", f"{where}' has health-checked targets, and is neither A nor AAAA")
+        raise CloudDnsRefusal(
+            400, "invalid", f"{where}' has health-checked targets, and is neither A nor AAAA"
+        )
     if len(items) > quota["itemsPerRoutingPolicy"]:
-        raise Refused(403, "quotaExceeded", f"{where}' is over the quota itemsPerRoutingPolicy")
+        raise CloudDnsRefusal(403, "quotaExceeded", f"{where}' is over the quota itemsPerRoutingPolicy")
 
 
 def _check_values(values: Sequence[str], kind: str, *, where: str, quota: Mapping[str, int]) -> None:
     """Check the values of a plain record set, or of one item of a routing policy."""
     if not 1 <= len(values) <= quota["resourceRecordsPerRrset"] or len(set(values)) != len(values):
-        raise Refused(400, "invalid", f"Invalid value for {where}.rrdatas'")
+        raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.rrdatas'")
     if kind == "CNAME" and len(values) != 1:
-        raise Refused(400, "invalid", f"{where}' is a CNAME of {len(values)} values")
+        raise CloudDnsRefusal(400, "invalid", f"{where}' is a CNAME of {len(values)} values")
     for value in values:
         try:
             dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.from_text(kind), value)
         except (dns.exception.DNSException, ValueError):
-            raise Refused(400, "invalid", f"Invalid value for {where}.rrdata': '{value}'") from None
+            raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.rrdata': '{value}'") from None

@@ -6,9 +6,9 @@ The source is the discovery document `dns.v1`, schema RRSetRoutingPolicy.
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from failover.lab.providers.shared import Key, ServedRecords, region_distance
+from failover.lab.providers.shared import RecordKey, ServedRecords, region_distance
 
-Document = Mapping[str, Any]
+RoutingJson = Mapping[str, Any]
 Choices = tuple[tuple[float, tuple[str, ...]], ...]
 
 POLICIES = ("wrr", "geo", "primaryBackup")
@@ -25,7 +25,7 @@ _KIND_OF_FIELD = {
 }
 
 
-def items_of(policy: Document) -> list[Document]:
+def items_of(policy: RoutingJson) -> list[RoutingJson]:
     """The items of a routing policy. The primary targets of `primaryBackup` are its first one."""
     if (pair := policy.get("primaryBackup")) is not None:
         backups = pair.get("backupGeoTargets", {}).get("items", [])
@@ -33,7 +33,7 @@ def items_of(policy: Document) -> list[Document]:
     return list(policy.get("wrr", policy.get("geo", {})).get("items", []))
 
 
-def values_of(item: Document, unhealthy: Collection[str] = ()) -> tuple[str, ...]:
+def values_of(item: RoutingJson, unhealthy: Collection[str] = ()) -> tuple[str, ...]:
     """The values of a plain record set or of an item, without the health-checked targets that are `unhealthy`."""
     targets = item.get("healthCheckedTargets", {})
     internal = (one.get("ipAddress", "") for one in targets.get("internalLoadBalancers", ()))
@@ -41,7 +41,7 @@ def values_of(item: Document, unhealthy: Collection[str] = ()) -> tuple[str, ...
     return (*item.get("rrdatas", ()), *(one for one in checked if one not in unhealthy))
 
 
-def as_listed(rrset: Document) -> dict[str, Any]:
+def as_listed(rrset: RoutingJson) -> dict[str, Any]:
     """A record set as the API lists it: every part has its `kind`, lists of values may be empty, and weights are floats."""
     always = {"kind": "dns#resourceRecordSet", "rrdatas": [], "signatureRrdatas": []}
     return {**always, **_listed_part(rrset, "")}
@@ -61,10 +61,10 @@ def _listed_part(value: Any, field: str) -> Any:
 
 
 def served(
-    rrsets: Iterable[Document], *, apex: str, unhealthy: Collection[str] = (), asker_region: str = ""
-) -> dict[Key, ServedRecords]:
+    rrsets: Iterable[RoutingJson], *, apex: str, unhealthy: Collection[str] = (), asker_region: str = ""
+) -> dict[RecordKey, ServedRecords]:
     """The records that the name servers serve to an asker in a region. The weights of the choices add up to 1."""
-    found: dict[Key, ServedRecords] = {}
+    found: dict[RecordKey, ServedRecords] = {}
     for one in rrsets:
         if one["name"] == apex and one["type"] in ("NS", "SOA"):
             continue
@@ -75,7 +75,7 @@ def served(
     return found
 
 
-def _choices(policy: Document, unhealthy: Collection[str], asker_region: str) -> Choices:
+def _choices(policy: RoutingJson, unhealthy: Collection[str], asker_region: str) -> Choices:
     """(share, values) of the answers; none if everything that could be answered is unhealthy."""
     if "wrr" in policy:
         return _by_weight(items_of(policy), unhealthy)
@@ -91,7 +91,7 @@ def _choices(policy: Document, unhealthy: Collection[str], asker_region: str) ->
     return tuple(choice for choice in both if choice[0] > 0)
 
 
-def _by_weight(items: Iterable[Document], unhealthy: Collection[str]) -> Choices:
+def _by_weight(items: Iterable[RoutingJson], unhealthy: Collection[str]) -> Choices:
     """Google does not say what happens if all weights are 0. Here the items then get equal shares."""
     healthy = [(one.get("weight", 0), values) for one in items if (values := values_of(one, unhealthy))]
     weighty = [choice for choice in healthy if choice[0] > 0] or [(1, values) for _, values in healthy]
@@ -99,7 +99,7 @@ def _by_weight(items: Iterable[Document], unhealthy: Collection[str]) -> Choices
     return tuple((weight / total, values) for weight, values in weighty)
 
 
-def _nearest(geo: Document, unhealthy: Collection[str], asker_region: str) -> Choices:
+def _nearest(geo: RoutingJson, unhealthy: Collection[str], asker_region: str) -> Choices:
     """The nearest healthy item. With `enableFencing`, the nearest one whatever its health."""
     items = sorted(geo["items"], key=lambda one: region_distance(one["location"], asker_region))
     if geo.get("enableFencing"):

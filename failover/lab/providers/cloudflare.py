@@ -14,7 +14,7 @@ from aiohttp import web
 
 from failover.lab.providers import cloudflare_answers as answers
 from failover.lab.providers.accounts import CLOUDFLARE_ZONE
-from failover.lab.providers.shared import Key, ServedRecords
+from failover.lab.providers.shared import RecordKey, ServedRecords
 from failover.lab.providers.token_zone import TokenZone
 from failover.lab.refusals import FENCE_PREFIX, fence_text
 
@@ -23,10 +23,10 @@ PROXIABLE = ("A", "AAAA", "CNAME")
 DEFAULTS: dict[str, Any] = {"ttl": 1, "proxied": False, "comment": None, "tags": [], "settings": {}}
 FIELDS = {"name", "type", "content", "data", "private_routing", *DEFAULTS}
 
-Record = dict[str, Any]
+StoredRecord = dict[str, Any]
 
 
-class Refused(Exception):
+class CloudflareRefusal(Exception):
     """An error of the API, with its code and message."""
 
 
@@ -48,7 +48,7 @@ class CloudflareFake(TokenZone):
 
     def __init__(self, apex: str, **options: Any) -> None:
         super().__init__(apex, **options)
-        self.records: dict[str, Record] = {}
+        self.records: dict[str, StoredRecord] = {}
         self.balancers: dict[str, bool] | None = {}
         self.partial = self.flattens_all = False
         self.gone = (404, 81044, "Record does not exist.")
@@ -80,7 +80,7 @@ class CloudflareFake(TokenZone):
         self.records, _ = self._after({"deletes": held, "posts": rows})
         self.publish()
 
-    def rows(self) -> list[Record]:
+    def rows(self) -> list[StoredRecord]:
         """All records without their ids."""
         found = sorted(self.records.values(), key=lambda one: (one["name"], one["type"], one["content"]))
         return [{key: value for key, value in one.items() if key != "id"} for one in found]
@@ -89,7 +89,7 @@ class CloudflareFake(TokenZone):
         if self.faults.frozen:
             return
         proxied = {one["name"] for one in self.records.values() if one["proxied"] and self.edge}
-        groups: dict[Key, list[Record]] = {}
+        groups: dict[RecordKey, list[StoredRecord]] = {}
         for one in self.records.values():
             if one["name"] not in proxied or one["type"] not in PROXIABLE:
                 groups.setdefault((one["name"] + ".", one["type"]), []).append(one)
@@ -168,7 +168,7 @@ class CloudflareFake(TokenZone):
         missing = "type" if self.faults.untyped else "content" if self.faults.empty else ""
         return self._page([{key: one[key] for key in one if key != missing} for one in found], query)
 
-    def _page(self, found: list[Record], query: Mapping[str, str]) -> web.Response:
+    def _page(self, found: list[StoredRecord], query: Mapping[str, str]) -> web.Response:
         page, size = int(query.get("page", 1)), min(int(query.get("per_page", 100)), self.page_max)
         return answers.page_of(found, page, size)
 
@@ -182,9 +182,9 @@ class CloudflareFake(TokenZone):
                 "puts",
                 "posts",
             }:
-                raise Refused(1004, "DNS Validation Error")
+                raise CloudflareRefusal(1004, "DNS Validation Error")
             self.records, done = self._after(asked)
-        except Refused as error:
+        except CloudflareRefusal as error:
             for one in asked.get("posts", ()):
                 if one["name"].startswith(FENCE_PREFIX):
                     held = [row["content"] for row in self.records.values() if row["name"] == one["name"]]
@@ -193,9 +193,11 @@ class CloudflareFake(TokenZone):
         self.publish()
         return answers.result(done)
 
-    def _after(self, asked: Mapping[str, Any]) -> tuple[dict[str, Record], dict[str, list[Record]]]:
+    def _after(
+        self, asked: Mapping[str, Any]
+    ) -> tuple[dict[str, StoredRecord], dict[str, list[StoredRecord]]]:
         """The records after a batch, and its result. Raises Refused at the first error."""
-        records, done = dict(self.records), dict[str, list[Record]]()
+        records, done = dict(self.records), dict[str, list[StoredRecord]]()
         for action in ("deletes", "patches", "puts", "posts"):
             for one in asked.get(action, ()):
                 number = secrets.token_hex(16) if action == "posts" else one.get("id")
@@ -203,33 +205,35 @@ class CloudflareFake(TokenZone):
                 if held is None and action != "posts":
                     if action == "deletes" and self.faults.lax_fences:
                         continue
-                    raise Refused(*self.gone[1:])
+                    raise CloudflareRefusal(*self.gone[1:])
                 if action != "deletes":
                     base = held if held and action == "patches" else DEFAULTS
                     held = records[number] = self._checked({**base, **one, "id": number}, records.values())
                 done.setdefault(action, []).append(held or {})
         return records, done
 
-    def _checked(self, one: Record, others: Iterable[Record]) -> Record:
+    def _checked(self, one: StoredRecord, others: Iterable[StoredRecord]) -> StoredRecord:
         if "data" in one:
             one["content"] = "{priority} {target} {value}".format(**one["data"])
         if set(one) - FIELDS - {"id"} or not {"name", "type", "content"} <= set(one):
-            raise Refused(1004, "DNS Validation Error")
+            raise CloudflareRefusal(1004, "DNS Validation Error")
         one["name"], kind = self._whole(one["name"]), one["type"]
         if one["ttl"] != 1 and not self.ttl_min <= one["ttl"] <= 86400:
-            raise Refused(9021, f"TTL must be between {self.ttl_min} and 86400 seconds, or 1 for Automatic.")
+            raise CloudflareRefusal(
+                9021, f"TTL must be between {self.ttl_min} and 86400 seconds, or 1 for Automatic."
+            )
         if one["proxied"] and kind not in PROXIABLE:
-            raise Refused(9004, "This record type cannot be proxied.")
+            raise CloudflareRefusal(9004, "This record type cannot be proxied.")
         try:
             {"A": IPv4Address, "AAAA": IPv6Address}.get(kind, str)(one["content"])
         except ValueError:
-            raise Refused(9005, f"Content for {kind} record is invalid.") from None
+            raise CloudflareRefusal(9005, f"Content for {kind} record is invalid.") from None
         for other in (row for row in others if row["name"] == one["name"]):
             kinds = {kind, other["type"]}
             if (other["type"], other["content"]) == (kind, one["content"]):
-                raise Refused(81058, "An identical record already exists.")
+                raise CloudflareRefusal(81058, "An identical record already exists.")
             if kind == "CNAME" and kinds <= set(PROXIABLE):
-                raise Refused(81053, "An A, AAAA, or CNAME record with that host already exists.")
+                raise CloudflareRefusal(81053, "An A, AAAA, or CNAME record with that host already exists.")
             if "CNAME" in kinds and kinds <= set(PROXIABLE):
-                raise Refused(81054, "A CNAME record with that host already exists.")
+                raise CloudflareRefusal(81054, "A CNAME record with that host already exists.")
         return {**one, "ttl": 1} if one["proxied"] else one

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from failover.lab.providers import cloudflare_answers as answers
 from failover.lab.providers.accounts import CLOUDFLARE_ZONE
-from failover.lab.providers.switches import TOKEN, TTL, Place, Row, SwitchFake
+from failover.lab.providers.switches import TOKEN, TTL, MemberSetup, Row, SwitchFake
 
 ACCOUNT = "a" * 32
 MAPS = ("region_pools", "country_pools", "pop_pools")
@@ -29,7 +29,7 @@ class CloudflareLBFake(SwitchFake):
     merges = False
 
     @staticmethod
-    def written(name: str, places: Sequence[Place]) -> Row:
+    def written(name: str, places: Sequence[MemberSetup]) -> Row:
         """The first pool is also the fallback. One that rests off has the weight 0."""
         ids = [id_of(one.name) for one in places]
         weights = {id_of(one.name): 0.5 if one.on else 0 for one in places}

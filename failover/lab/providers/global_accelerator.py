@@ -8,7 +8,7 @@ from aiohttp import web
 
 from failover.lab.providers.arc import KEY
 from failover.lab.providers.signatures import signature_problem
-from failover.lab.providers.switches import TOKEN, Place, Row, SwitchFake
+from failover.lab.providers.switches import TOKEN, MemberSetup, Row, SwitchFake
 
 LISTENER = "arn:aws:globalaccelerator::111122223333:accelerator/example/listener/web"
 REGIONS = ("eu-west-1", "us-east-1", "us-west-2", "ap-south-1", "sa-east-1", "eu-north-1", "ca-central-1")
@@ -19,7 +19,7 @@ class GlobalAcceleratorFake(SwitchFake):
     """A row has `groups`, and by region the `addresses` behind them. An accelerator is no name server: the lab's stands in for it."""
 
     @staticmethod
-    def written(name: str, places: Sequence[Place]) -> Row:
+    def written(name: str, places: Sequence[MemberSetup]) -> Row:
         """An endpoint's id is its address, since the lab has no load balancers with ARNs."""
         groups = [
             {

@@ -13,10 +13,10 @@ from typing import Any
 from aiohttp import web
 
 from failover.lab.providers.alias_targets import LoadBalancer, plain_host
-from failover.lab.providers.route53_answers import Answers
+from failover.lab.providers.route53_answers import ZoneAnswers
 from failover.lab.providers.route53_checks import HealthCheck
-from failover.lab.providers.route53_records import Batch, Invalid, RRSet, parse_batch, sort_key
-from failover.lab.providers.shared import Bucket, Key, ProviderFaults, ZoneServers
+from failover.lab.providers.route53_records import ChangeBatch, InvalidChange, RRSet, parse_batch, sort_key
+from failover.lab.providers.shared import Bucket, ProviderFaults, RecordKey, ZoneServers
 from failover.lab.providers.signatures import signature_problem
 from failover.lab.providers.standin import StandIn
 from failover.lab.providers.xml import element, error_body, from_xml, parse, to_xml
@@ -76,7 +76,7 @@ class Route53Fake(StandIn):
         self.hosted_zone = hosted_zone
         self.keys = keys or {"AKIDFAILOVERLAB": "lab-secret"}
         self.settle_s, self.insync_s = settle_s, insync_s
-        self.protected: set[Key] = set()
+        self.protected: set[RecordKey] = set()
         self.private = False
         self.accelerated_recovery = "DISABLED"
         self.load_balancers: dict[str, LoadBalancer] = {}
@@ -126,7 +126,7 @@ class Route53Fake(StandIn):
 
     def put(self, *rows: Mapping[str, Any]) -> None:
         """Create or replace record sets in boto3's shape, as their owner would. Raises Invalid."""
-        self.rrsets = self._after(Batch(changes=tuple(("UPSERT", RRSet.of(row)) for row in rows)))
+        self.rrsets = self._after(ChangeBatch(changes=tuple(("UPSERT", RRSet.of(row)) for row in rows)))
         self.publish()
 
     def rows(self, *names: str) -> list[dict[str, Any]]:
@@ -152,8 +152,8 @@ class Route53Fake(StandIn):
             answers = self._answers()
             self.name_servers.publish(answers.served(), answers.targets())
 
-    def _answers(self) -> Answers:
-        return Answers(
+    def _answers(self) -> ZoneAnswers:
+        return ZoneAnswers(
             lax_members(self.rrsets.values()) if self.faults.lax_answers else self.rrsets.values(),
             self.checks,
             apex=self.apex,
@@ -162,7 +162,7 @@ class Route53Fake(StandIn):
             asker_region=self.asker_region,
         )
 
-    def _after(self, batch: Batch) -> dict[tuple[str, str, str], RRSet]:
+    def _after(self, batch: ChangeBatch) -> dict[tuple[str, str, str], RRSet]:
         return batch.applied_to(
             self.rrsets,
             apex=self.apex,
@@ -243,16 +243,16 @@ class Route53Fake(StandIn):
         if self.faults.drop_changes > 0:
             self.faults.drop_changes -= 1
             await self._drop_connection(request)
-        batch = Batch(changes=())
+        batch = ChangeBatch(changes=())
         try:
             batch = lax_batch(parse_batch(body), self.rrsets, self.faults)
             if not self._changed_records.take(now, batch.size):
                 return _error(400, "Throttling", "Rate exceeded")
             after = self._after(batch)
-        except Invalid as error:
+        except InvalidChange as error:
             self._report_refused_fence(error.code, batch)
             for part in parts_of(batch) if self.faults.lax_batches else ():
-                with suppress(Invalid):
+                with suppress(InvalidChange):
                     self.rrsets = self._after(part)
             return _error(400, error.code, error.sentence)
         number = f"C{next(self._change_numbers):08d}"
@@ -271,7 +271,7 @@ class Route53Fake(StandIn):
             await self._drop_connection(request)
         return _answer("ChangeResourceRecordSetsResponse", self._info(change))
 
-    def _report_refused_fence(self, code: str, batch: Batch) -> None:
+    def _report_refused_fence(self, code: str, batch: ChangeBatch) -> None:
         for action, one in batch.changes:
             if action == "CREATE" and one.name.startswith(FENCE_PREFIX):
                 held = self.rrsets.get((one.name, "TXT", ""))
@@ -427,9 +427,11 @@ def _error(status: int, code: str, sentence: str) -> web.Response:
     return web.Response(text=error_body(code, sentence), status=status, content_type="text/xml")
 
 
-def lax_batch(batch: Batch, held: Mapping[tuple[str, str, str], RRSet], faults: ProviderFaults) -> Batch:
+def lax_batch(
+    batch: ChangeBatch, held: Mapping[tuple[str, str, str], RRSet], faults: ProviderFaults
+) -> ChangeBatch:
     """The batch whose deletions match the present records, where the faults overlook a difference."""
-    return Batch(
+    return ChangeBatch(
         changes=tuple(
             (action, held.get(one.key, one) if action == "DELETE" and faults.overlooks(one.kind) else one)
             for action, one in batch.changes
@@ -437,10 +439,12 @@ def lax_batch(batch: Batch, held: Mapping[tuple[str, str, str], RRSet], faults: 
     )
 
 
-def parts_of(batch: Batch) -> list[Batch]:
+def parts_of(batch: ChangeBatch) -> list[ChangeBatch]:
     """A batch for each name."""
     names = dict.fromkeys(one.name for _, one in batch.changes)
-    return [Batch(changes=tuple(item for item in batch.changes if item[1].name == name)) for name in names]
+    return [
+        ChangeBatch(changes=tuple(item for item in batch.changes if item[1].name == name)) for name in names
+    ]
 
 
 def lax_members(rrsets: Iterable[RRSet]) -> list[RRSet]:

@@ -8,13 +8,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from failover.lab.providers.alias_targets import DUALSTACK, LoadBalancer, balancer_of, plain_host
 from failover.lab.providers.route53_checks import HealthCheck, check_passes
 from failover.lab.providers.route53_records import RRSet
-from failover.lab.providers.shared import Key, ServedRecords, region_distance
+from failover.lab.providers.shared import RecordKey, ServedRecords, region_distance
 
 ALIAS_TTL = 60
 MULTIVALUE_MAX = 8
 
 
-class Answers:
+class ZoneAnswers:
     """The answers of one hosted zone to one asker.
 
     `asker_region`: the asker's AWS region, for latency and geoproximity members. Its country and network are unknown, so
@@ -33,16 +33,16 @@ class Answers:
     ) -> None:
         self._checks, self._hosted_zone = checks, hosted_zone
         self._load_balancers, self._asker_region = load_balancers, asker_region
-        self._groups: dict[Key, list[RRSet]] = {}
+        self._groups: dict[RecordKey, list[RRSet]] = {}
         for one in rrsets:
             if one.name != apex or one.kind not in ("NS", "SOA"):
                 self._groups.setdefault((one.name, one.kind), []).append(one)
 
-    def served(self) -> dict[Key, ServedRecords]:
+    def served(self) -> dict[RecordKey, ServedRecords]:
         """The records of the zone, as its name servers serve them."""
         return {key: found for key in self._groups if (found := self._answer(key)) is not None}
 
-    def targets(self) -> dict[Key, ServedRecords]:
+    def targets(self) -> dict[RecordKey, ServedRecords]:
         """The addresses of the table's load balancers and of all other alias targets outside the zone."""
         aliases = (one for group in self._groups.values() for one in group if one.alias)
         hosts = {*self._load_balancers, *(one.alias for one in aliases if not self._stays_in_zone(one))}
@@ -54,11 +54,11 @@ class Answers:
             if (values := balancer_of(self._load_balancers, host).values(kind))
         }
 
-    def shares(self, key: Key) -> dict[str, float]:
+    def shares(self, key: RecordKey) -> dict[str, float]:
         """The share of the answers that each answered member of a name and type gets, by set identifier."""
         return {one.identifier: share for share, one in self._chosen(self._groups.get(key, []))}
 
-    def _answer(self, key: Key) -> ServedRecords | None:
+    def _answer(self, key: RecordKey) -> ServedRecords | None:
         chosen = self._chosen(self._groups.get(key, []))
         parts = [(share, found) for share, one in chosen if (found := self._records_of(one)) is not None]
         if not parts:

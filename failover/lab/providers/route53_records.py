@@ -13,7 +13,7 @@ import dns.rdataclass
 import dns.rdatatype
 
 from failover.lab.providers.route53_checks import HealthCheck
-from failover.lab.providers.shared import Key
+from failover.lab.providers.shared import RecordKey
 from failover.lab.providers.xml import from_xml, parse
 
 ELEMENTS_MAX = 1_000
@@ -44,7 +44,7 @@ ROUTINGS = {
 LOCATIONS = ("GeoLocation", "GeoProximityLocation", "CidrRoutingConfig")
 
 
-class Invalid(Exception):
+class InvalidChange(Exception):
     """The request is refused. Nothing was changed."""
 
     def __init__(self, sentence: str, code: str = "InvalidChangeBatch") -> None:
@@ -96,7 +96,7 @@ class RRSet:
         """The record set of a dictionary in boto3's shape. Raises Invalid for fields that do not go together."""
         given = {"AliasTarget", "TTL", "ResourceRecords"} & row.keys()
         if given not in ({"AliasTarget"}, {"TTL", "ResourceRecords"}):
-            raise Invalid(
+            raise InvalidChange(
                 "Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords]]",
                 "InvalidInput",
             )
@@ -115,7 +115,9 @@ class RRSet:
             instance=row.get("TrafficPolicyInstanceId", ""),
         )
         if len(one._routing_fields()) > 1:
-            raise Invalid(f"Invalid request: Expected exactly one of [{', '.join(ROUTINGS)}]", "InvalidInput")
+            raise InvalidChange(
+                f"Invalid request: Expected exactly one of [{', '.join(ROUTINGS)}]", "InvalidInput"
+            )
         if (target := row.get("AliasTarget")) is None:
             return one
         return replace(
@@ -176,7 +178,7 @@ def sort_key(name: str, kind: str, identifier: str) -> tuple[tuple[str, ...], st
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Batch:
+class ChangeBatch:
     """A change batch: (action, record set) in the order of the request."""
 
     changes: tuple[tuple[str, RRSet], ...]
@@ -193,7 +195,7 @@ class Batch:
         apex: str,
         hosted_zone: str,
         checks: Mapping[str, HealthCheck],
-        protected: Collection[Key] = (),
+        protected: Collection[RecordKey] = (),
     ) -> dict[tuple[str, str, str], RRSet]:
         """Apply the whole batch. Returns the new record sets; raises Invalid with every reason against it."""
         wrong: list[str] = []
@@ -236,11 +238,11 @@ class Batch:
                     f"Tried to create an alias that targets {one.alias}, type {one.kind} in zone {one.alias_zone}, but {reason}"
                 )
         if wrong:
-            raise Invalid("[" + ", ".join(wrong) + "]")
+            raise InvalidChange("[" + ", ".join(wrong) + "]")
         return after
 
 
-def parse_batch(body: bytes) -> Batch:
+def parse_batch(body: bytes) -> ChangeBatch:
     """Parse a ChangeResourceRecordSetsRequest. Raises Invalid if it is malformed or too large."""
     try:
         document = parse(body)
@@ -250,18 +252,18 @@ def parse_batch(body: bytes) -> Batch:
             if (found := node.find("ResourceRecordSet")) is not None
         )
     except (ElementTree.ParseError, ValueError, KeyError, TypeError, AttributeError) as error:
-        raise Invalid(f"Invalid XML ; {error}", "InvalidInput") from None
+        raise InvalidChange(f"Invalid XML ; {error}", "InvalidInput") from None
     if not changes or any(action not in ("CREATE", "DELETE", "UPSERT") for action, _ in changes):
-        raise Invalid("The request must contain changes", "InvalidInput")
+        raise InvalidChange("The request must contain changes", "InvalidInput")
     elements = sum(len(one.values) * (2 if action == "UPSERT" else 1) for action, one in changes)
     characters = sum(
         len(value) * (2 if action == "UPSERT" else 1) for action, one in changes for value in one.values
     )
     if elements > ELEMENTS_MAX:
-        raise Invalid(f"Number of records limit of {ELEMENTS_MAX} exceeded.")
+        raise InvalidChange(f"Number of records limit of {ELEMENTS_MAX} exceeded.")
     if characters > CHARACTERS_MAX:
-        raise Invalid(f"Number of characters limit of {CHARACTERS_MAX} exceeded.")
-    return Batch(changes=changes)
+        raise InvalidChange(f"Number of characters limit of {CHARACTERS_MAX} exceeded.")
+    return ChangeBatch(changes=changes)
 
 
 def _problems(one: RRSet, *, apex: str) -> list[str]:

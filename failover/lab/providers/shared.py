@@ -11,10 +11,10 @@ import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 
-from failover.lab.nameserver.content import Content, Records, empty_zone
+from failover.lab.nameserver.content import RRset, ZoneContent, empty_zone
 from failover.lab.nameserver.server import NameServer
 
-Key = tuple[str, str]
+RecordKey = tuple[str, str]
 """(absolute name, type)."""
 
 
@@ -150,7 +150,9 @@ class ZoneServers:
             await server.stop()
 
     def publish(
-        self, served: Mapping[Key, ServedRecords], targets: Mapping[Key, ServedRecords] | None = None
+        self,
+        served: Mapping[RecordKey, ServedRecords],
+        targets: Mapping[RecordKey, ServedRecords] | None = None,
     ) -> None:
         """Serve these records from now on, after the delay of the servers.
 
@@ -168,9 +170,9 @@ class ZoneServers:
                 server.take(content)
 
 
-def _host_zones(targets: Mapping[Key, ServedRecords], *, beside: Content) -> list[Content]:
+def _host_zones(targets: Mapping[RecordKey, ServedRecords], *, beside: ZoneContent) -> list[ZoneContent]:
     """A zone for each host, except for a name that exists in the zone `beside`."""
-    by_host: dict[str, dict[Key, ServedRecords]] = {}
+    by_host: dict[str, dict[RecordKey, ServedRecords]] = {}
     for key, records in targets.items():
         if _owner(key[0]) not in beside.names:
             by_host.setdefault(key[0], {})[key] = records
@@ -178,7 +180,7 @@ def _host_zones(targets: Mapping[Key, ServedRecords], *, beside: Content) -> lis
 
 
 @lru_cache(maxsize=1024)
-def _empty_zone(host: str) -> Content:
+def _empty_zone(host: str) -> ZoneContent:
     return empty_zone(host)
 
 
@@ -193,7 +195,7 @@ def _rdata(kind: dns.rdatatype.RdataType, value: str) -> dns.rdata.Rdata:
     return dns.rdata.from_text(dns.rdataclass.IN, kind, value, dns.name.root, relativize=False)
 
 
-def _content(base: Content, served: Mapping[Key, ServedRecords], serial: int) -> Content:
+def _content(base: ZoneContent, served: Mapping[RecordKey, ServedRecords], serial: int) -> ZoneContent:
     records = dict(base.records)
     soa_key = (base.apex, dns.rdatatype.SOA)
     soa = next(iter(records[soa_key].rdatas))
@@ -204,7 +206,7 @@ def _content(base: Content, served: Mapping[Key, ServedRecords], serial: int) ->
             (weight, frozenset(_rdata(number, value) for value in values)) for weight, values in item.choices
         )
         everything = frozenset(rdata for _, rdatas in choices for rdata in rdatas)
-        records[(owner, number)] = Records(
+        records[(owner, number)] = RRset(
             ttl=item.ttl, rdatas=everything, choices=choices if len(choices) > 1 else ()
         )
     return replace(base, records=records)

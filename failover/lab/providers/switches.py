@@ -17,7 +17,7 @@ TOKEN = "lab-switch-token"  # noqa: S105
 Row = dict[str, Any]
 
 
-class Place(NamedTuple):
+class MemberSetup(NamedTuple):
     """A member as its owner sets it up."""
 
     name: str
@@ -39,7 +39,7 @@ class SwitchFake(StandIn):
 
     @staticmethod
     @abstractmethod
-    def written(name: str, places: Sequence[Place]) -> Row:
+    def written(name: str, places: Sequence[MemberSetup]) -> Row:
         """The objects of a name whose members share its clients, with the key `name`."""
 
     @staticmethod

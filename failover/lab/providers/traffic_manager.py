@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from aiohttp import web
 
 from failover.lab.providers.accounts import AZURE_GROUP, AZURE_SUBSCRIPTION
-from failover.lab.providers.switches import TOKEN, TTL, Place, Row, SwitchFake
+from failover.lab.providers.switches import TOKEN, TTL, MemberSetup, Row, SwitchFake
 
 PROFILE = "lab"
 TYPE = "Microsoft.Network/trafficManagerProfiles"
@@ -26,7 +26,7 @@ class TrafficManagerFake(SwitchFake):
     monitored: Mapping[str, str] = {}
 
     @staticmethod
-    def written(name: str, places: Sequence[Place]) -> Row:
+    def written(name: str, places: Sequence[MemberSetup]) -> Row:
         endpoints = [
             {
                 "id": f"{ID}/externalEndpoints/{one.name}",

@@ -45,7 +45,7 @@ class ProcessClock:
 
 
 @dataclass(eq=False)
-class ControllerProcess:
+class SimProcess:
     """A controller process. `holder` is its name in leases and in the log. `vantage`: its own."""
 
     holder: str

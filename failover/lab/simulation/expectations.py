@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from failover.status.document import Alert, Refusal, Run, Status
+from failover.status.document import AlertRow, RefusalRow, RunRow, Status
 
 from . import trace
 from .fleet import BOOKS, MAIN_WORKLOADS, WRITER_CLUSTERS, ZONE
@@ -115,11 +115,11 @@ def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterato
         yield f"{status['leader']['holder']} is the active controller, not {expect.acts}"
 
 
-def _waits(row: Run) -> str:
+def _waits(row: RunRow) -> str:
     return f"halted: {row['halted']['sentence']}" if row["halted"] else str(row["waits_for"])
 
 
-def _codes(what: str, wanted: list[str], standing: Sequence[Alert | Refusal]) -> Iterator[str]:
+def _codes(what: str, wanted: list[str], standing: Sequence[AlertRow | RefusalRow]) -> Iterator[str]:
     codes = {str(item["code"]) for item in standing}
     for code in wanted:
         if code not in codes:

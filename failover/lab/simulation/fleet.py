@@ -42,7 +42,7 @@ from failover.model.replicas import ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import JobKind, Schedule, Window
 from failover.model.timing import Profile, Timing
-from failover.model.zones import DNSName, NameServer, Zone
+from failover.model.zones import DNSName, Zone, ZoneServer
 
 CLUSTER_LOCATIONS = (
     ("alpha", "north", "north-a", "north-a1"),
@@ -322,8 +322,8 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
     zone = Zone(
         name=ZONE,
         apex=APEX,
-        primary=NameServer(address="192.0.2.53"),
-        authoritative=(NameServer(address="192.0.2.53"), NameServer(address="192.0.2.54")),
+        primary=ZoneServer(address="192.0.2.53"),
+        authoritative=(ZoneServer(address="192.0.2.53"), ZoneServer(address="192.0.2.54")),
     )
     return Policy(
         generation="000000000000f001",

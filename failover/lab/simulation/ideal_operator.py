@@ -10,7 +10,7 @@ from math import ceil
 from failover.model.ids import ClusterName
 
 from .fleet import MAIN_WORKLOADS, ZONE
-from .lost_requests import Resolvers, Shares, lost_share
+from .lost_requests import RequestShares, Resolvers, lost_share
 from .true_state import TrueState
 
 WORTH = 0.1
@@ -20,7 +20,7 @@ CALM_S = 60.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Failure:
+class ClusterFailure:
     """A cluster's failure until now. `share`: of its requests, at the worst moment, which began at `began_at`."""
 
     began_at: float
@@ -28,7 +28,7 @@ class Failure:
     share: float
 
 
-NO_FAILURE = Failure(began_at=0.0, ended_at=0.0, share=0.0)
+NO_FAILURE = ClusterFailure(began_at=0.0, ended_at=0.0, share=0.0)
 
 
 class IdealOperator:
@@ -43,7 +43,7 @@ class IdealOperator:
         self._demand = sum(self._usual.values())
         self._added: dict[ClusterName, list[tuple[float, int]]] = {name: [] for name in world.clusters}
         """Replicas that the operator added: (time from which they are ready, number)."""
-        self._failures: dict[ClusterName, Failure] = {}
+        self._failures: dict[ClusterName, ClusterFailure] = {}
         self._names = tuple(world.clusters)
         self._resolvers = Resolvers[ClusterName | None]()
 
@@ -62,7 +62,7 @@ class IdealOperator:
             self._add_replicas(kept)
             if zone_takes_changes(self._world):
                 self._names = kept
-        answer: Shares = {name: 1 / len(self._names) for name in self._names}
+        answer: RequestShares = {name: 1 / len(self._names) for name in self._names}
         if not zone_answers(self._world):
             answer = {None: 1.0}
         ready = {name: self._ready(name) for name in self._world.clusters}
@@ -74,8 +74,8 @@ class IdealOperator:
             share = world.gray_share(name) if world.serves(name, self._application) else 1.0
             known = self._failures.get(name)
             if share > 0:
-                before = known or Failure(began_at=now, ended_at=now, share=share)
-                self._failures[name] = Failure(
+                before = known or ClusterFailure(began_at=now, ended_at=now, share=share)
+                self._failures[name] = ClusterFailure(
                     began_at=before.began_at if share < before.share + WORTH else now,
                     ended_at=now,
                     share=max(share, before.share),

@@ -15,7 +15,7 @@ from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.outages import OPEN
 
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .findings import Violation
 from .fleet import APEX, BATCH, LARGE, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
 from .lost_requests import CARRIES
@@ -86,7 +86,7 @@ def _running_controllers(world: SimulatedWorld) -> list[Controller]:
     return [one.controller for one in world.processes if one.responsive and one.controller is not None]
 
 
-def _can_lead(world: SimulatedWorld, process: ControllerProcess) -> bool:
+def _can_lead(world: SimulatedWorld, process: SimProcess) -> bool:
     """Whether the process runs, has a network, and can write to its store."""
     disk = world.disk
     store_fails = disk.trouble or disk.tearing or world.etcd_trouble(process.vantage)

@@ -19,15 +19,15 @@ CARRIES = 1.5
 can do, so two thirds of them serve everybody.
 """
 
-Shares = Mapping[ClusterName | None, float]
+RequestShares = Mapping[ClusterName | None, float]
 """By cluster, the share of an application's clients that go there. None: they get no address, or a foreign one."""
 
-UNRESOLVED: Shares = {None: 1.0}
+UNRESOLVED: RequestShares = {None: 1.0}
 Target = TypeVar("Target")
 
 
 @dataclass(frozen=True, slots=True)
-class Second:
+class LostSecond:
     """The share of requests that failed in one second, by application.
 
     `least`: the same, had an operator acted who knows the truth (`ideal_operator.py`).
@@ -57,7 +57,7 @@ class Resolvers(Generic[Target]):
         return found
 
 
-def answered_shares(world: TrueState, application: str) -> Shares:
+def answered_shares(world: TrueState, application: str) -> RequestShares:
     """Where the name servers send an application's clients now: the mean of the servers that answer.
 
     The provider's own health checks count: they take clients from a dead member of a steered name.
@@ -81,7 +81,7 @@ def answered_shares(world: TrueState, application: str) -> Shares:
 
 
 def lost_share(
-    world: TrueState, application: str, shares: Shares, ready: Mapping[ClusterName, int], demand: int
+    world: TrueState, application: str, shares: RequestShares, ready: Mapping[ClusterName, int], demand: int
 ) -> float:
     """The share of an application's requests that fail, if clients spread like this over so many ready replicas.
 

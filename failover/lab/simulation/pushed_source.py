@@ -7,14 +7,14 @@ from failover.policy.bundle import Bundle
 from failover.policy.confinement import Confinement
 from failover.policy.manifests.sources import Render
 
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .true_state import TrueState
 
 
 class PushedSource(StoredPolicySource):
     """Follows the store like `failover run --until-pushed`. The fleet's first policy stands for the folder."""
 
-    def __init__(self, world: TrueState, process: ControllerProcess) -> None:
+    def __init__(self, world: TrueState, process: SimProcess) -> None:
         super().__init__(Confinement())
         self._world, self._process = world, process
 

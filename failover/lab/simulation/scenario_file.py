@@ -26,7 +26,7 @@ CLUSTERS = frozenset(place[3] for place in CLUSTER_LOCATIONS)
 REGIONS = frozenset(place[1] for place in CLUSTER_LOCATIONS)
 KINDS: dict[str, Fault] = {**FAULTS, **SCRIPTED}
 VERDICTS = tuple(map(str, VerdictKind))
-Application = Literal["shop", "ledger"]
+ScenarioApplication = Literal["shop", "ledger"]
 
 
 def _kebab(name: str) -> str:
@@ -56,9 +56,9 @@ class Expect(_Strict):
 
     verdicts: dict[str, str | list[str]] = Field(default_factory=dict)
     runs: list[str] | None = None
-    records: dict[Application, list[str]] = Field(default_factory=dict)
+    records: dict[ScenarioApplication, list[str]] = Field(default_factory=dict)
     changes_max: int | None = Field(default=None, ge=0)
-    ready_min: dict[Application, int] = Field(default_factory=dict)
+    ready_min: dict[ScenarioApplication, int] = Field(default_factory=dict)
     lost_max: float | None = Field(default=None, ge=0, le=1)
     single_writer: str | None = None
     duplicates: list[str] | None = None
@@ -88,7 +88,7 @@ class Expect(_Strict):
         return self
 
 
-class Moment(_Strict):
+class TimelineEntry(_Strict):
     """One entry of the timeline: a fault, an operator's command, or a check.
 
     `at`: when, in seconds. `of`: targets of the fault. `lasts`: its duration in seconds.
@@ -102,7 +102,7 @@ class Moment(_Strict):
     expect: Expect | None = None
 
     @model_validator(mode="after")
-    def _one_thing(self) -> "Moment":
+    def _one_thing(self) -> "TimelineEntry":
         if sum(item is not None for item in (self.fault, self.command, self.expect)) != 1:
             raise ValueError("a moment has exactly one of fault, command and expect")
         if self.fault is not None and self.fault not in KINDS:
@@ -114,7 +114,7 @@ class Moment(_Strict):
         return self
 
 
-class Settings(_Strict):
+class ScenarioSettings(_Strict):
     """The scenario's fleet and its policy.
 
     * `fleet`: five clusters in three regions, the same without spare room, one cluster in each of five regions, or
@@ -145,8 +145,8 @@ class Script(_Strict):
     story: str = Field(min_length=1)
     does: str = Field(min_length=1)
     seed: int = 1
-    policy: Settings = Field(default_factory=Settings)
-    timeline: list[Moment] = Field(min_length=1)
+    policy: ScenarioSettings = Field(default_factory=ScenarioSettings)
+    timeline: list[TimelineEntry] = Field(min_length=1)
     rest: float = Field(default=70.0, ge=0, le=SECONDS_MAX)
     expect: Expect
 

@@ -24,10 +24,10 @@ from .ideal_operator import IdealOperator
 from .judge.rules import OF_PAGES_AND_STATUS, judge
 from .judge.witness import Witness
 from .liveness import check_liveness
-from .lost_requests import LostRequests, Second
+from .lost_requests import LostRequests, LostSecond
 from .oracles import ORACLES, Violation
 from .oracles.base import OracleDispatcher, Runs
-from .scenario_file import KINDS, Expect, Moment, Script, Settings
+from .scenario_file import KINDS, Expect, ScenarioSettings, Script, TimelineEntry
 from .waiting import wait_until_healthy, wait_until_settled
 from .world import SimulatedWorld
 
@@ -83,7 +83,7 @@ class Staged:
     checks: int = 0
     digest: str = ""
     lines: list[str] = field(default_factory=list)
-    seconds: list[Second] = field(default_factory=list)
+    seconds: list[LostSecond] = field(default_factory=list)
 
     @property
     def holds(self) -> bool:
@@ -128,7 +128,7 @@ FLEETS = {
 }
 
 
-def apply_settings(policy: Policy, settings: Settings) -> Policy:
+def apply_settings(policy: Policy, settings: ScenarioSettings) -> Policy:
     """Apply the scenario's settings to the simulated fleet's policy, in place of the random ones."""
     written = {"per_hour": settings.per_hour, "per_day": settings.per_day}
     limits: dict[str, Any] = {name: limit for name, limit in written.items() if limit is not None}
@@ -166,7 +166,7 @@ async def _play(script: Script, found: Staged, on_check: CheckHook | None) -> No
         await timeline.play(script)
         if script.rest:
             await wait_until_settled(world, script.rest)
-        timeline.check(Moment(at=timeline.second, expect=script.expect))
+        timeline.check(TimelineEntry(at=timeline.second, expect=script.expect))
         if script.rest:
             found.violations += check_liveness(world)
         # Oracles finish before the controllers stop: they judge open runs by the active controller's state.
@@ -206,7 +206,7 @@ class Timeline:
         """Measure what clients lose, now and in every second to come."""
         lost = {name: meter.measure() for name, (meter, _) in self._meters.items()}
         least = {name: operator.measure() for name, (_, operator) in self._meters.items()}
-        self._found.seconds.append(Second(at=round(self.second), lost=lost, least=least))
+        self._found.seconds.append(LostSecond(at=round(self.second), lost=lost, least=least))
         self._ledger.lost = lost
         asyncio.get_running_loop().call_later(1.0, self._measure)
 
@@ -221,7 +221,7 @@ class Timeline:
                 self.check(moment)
         await self._until(max((end for end, _, _ in self._ends), default=self.second))
 
-    def check(self, moment: Moment) -> None:
+    def check(self, moment: TimelineEntry) -> None:
         """Check the expectations of this moment, and record those that are not met."""
         assert moment.expect is not None
         self._found.looks += 1
@@ -243,7 +243,7 @@ class Timeline:
             undo()
         await self._world.clock.sleep(max(0.0, second - self.second))
 
-    async def _start_fault(self, moment: Moment, name: str) -> None:
+    async def _start_fault(self, moment: TimelineEntry, name: str) -> None:
         world, dice = self._world, self._world.random
         targeted = TargetedRandom(random.Random(f"{name}/{moment.at}"), moment.of)  # noqa: S311 - reproducible, not secret
         world.log(f"fault {name} {' '.join(moment.of)}".rstrip())

@@ -5,7 +5,7 @@ import asyncio
 from failover.model.errors import StoreUnavailable
 from failover.model.store_member import StoreMember
 
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .true_state import TrueState
 
 
@@ -15,7 +15,7 @@ class SimReplica:
     `notes`: the latest one of each controller; all processes share them.
     """
 
-    def __init__(self, world: TrueState, process: ControllerProcess, notes: dict[str, str]) -> None:
+    def __init__(self, world: TrueState, process: SimProcess, notes: dict[str, str]) -> None:
         self._world, self._process, self._notes = world, process, notes
         self._left = ""
 

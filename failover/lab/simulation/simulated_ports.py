@@ -26,7 +26,7 @@ from failover.model.records import RecordSet, ServerAnswer, ZoneChange, ZoneStat
 from failover.model.steps import ScaleField
 
 from . import trace
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .requests_by_name import SimClient
 from .simulated_targets import SimCluster, SimZone
 from .true_state import LATENCY_S, TrueState
@@ -47,7 +47,7 @@ class Unanswered(NamedTuple):
 class SimClusterPort(TwinCluster):
     """A cluster's API server as one controller process reaches it."""
 
-    def __init__(self, world: TrueState, target: SimCluster, process: ControllerProcess) -> None:
+    def __init__(self, world: TrueState, target: SimCluster, process: SimProcess) -> None:
         super().__init__(target)
         self._sim, self._target, self._process = world, target, process
 
@@ -321,7 +321,7 @@ class SimClusterPort(TwinCluster):
 class SimZonePort(TwinZone):
     """A DNS zone as one controller process reaches it."""
 
-    def __init__(self, world: TrueState, target: SimZone, process: ControllerProcess) -> None:
+    def __init__(self, world: TrueState, target: SimZone, process: SimProcess) -> None:
         super().__init__(target)
         self._sim, self._target, self._process = world, target, process
         self._generation = ""
@@ -375,7 +375,7 @@ class SimZonePort(TwinZone):
 class SimStorePort(TwinStore):
     """The store as one controller process uses it. Without a quorum of etcd it reads an old copy, and writes nothing."""
 
-    def __init__(self, world: TrueState, process: ControllerProcess) -> None:
+    def __init__(self, world: TrueState, process: SimProcess) -> None:
         super().__init__(world.disk, world.clock)
         self._sim, self._process = world, process
 
@@ -422,7 +422,7 @@ class SimStorePort(TwinStore):
 class SimProber:
     """Sends the probes of the controller's own vantage. `actual`: the true outcome of each probe that ended last."""
 
-    def __init__(self, world: TrueState, process: ControllerProcess) -> None:
+    def __init__(self, world: TrueState, process: SimProcess) -> None:
         self._world = world
         self._vantage = process.vantage
         self._process = process

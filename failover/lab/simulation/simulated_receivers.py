@@ -8,7 +8,7 @@ from failover.model.errors import OutcomeUnknown, Rejected, TargetError, Throttl
 from failover.model.notifier import Message, Notifier
 from failover.model.ports import Clock
 
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .fleet import CHAT, PAGER
 
 FAILING_UNTIL_S = 260.0
@@ -43,7 +43,7 @@ def failing_receivers(seed: int, clock: Clock) -> Receivers:
 class SimSender:
     """The receivers as one controller process reaches them. A process that freezes sends its request when it wakes."""
 
-    def __init__(self, receivers: Receivers, process: ControllerProcess) -> None:
+    def __init__(self, receivers: Receivers, process: SimProcess) -> None:
         self._receivers, self._process = receivers, process
 
     async def send(self, notifier: Notifier, message: Message) -> None:

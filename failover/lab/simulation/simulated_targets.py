@@ -7,8 +7,8 @@ from typing import Any, Protocol
 
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.lab.twins.cluster import ClusterWorld
-from failover.lab.twins.objects import Key
-from failover.lab.twins.routed_name import Health, all_healthy
+from failover.lab.twins.objects import ObjectKey
+from failover.lab.twins.routed_name import IsHealthy, all_healthy
 from failover.lab.twins.zone import RecordKey, Version, ZoneWorld
 from failover.model.ids import Epoch, IntentId
 from failover.model.inventory import WorkloadState
@@ -20,7 +20,7 @@ from failover.model.records import RecordChange, RecordSet, RecordType, ZoneChan
 from failover.model.zones import Zone
 
 from . import trace
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .fault_layers import Layers
 from .fleet import WEB
 from .manifest_folder import NAMESPACE, PLURALS, SERVER
@@ -46,12 +46,12 @@ class Recorder(Protocol):
 
     def note(self, event: trace.Event) -> None: ...
 
-    def leased_until(self, process: ControllerProcess, epoch: Epoch) -> float: ...
+    def leased_until(self, process: SimProcess, epoch: Epoch) -> float: ...
 
     def is_durable(self, intent: str) -> bool: ...
 
 
-def key_of(ref: ObjectRef) -> Key:
+def key_of(ref: ObjectRef) -> ObjectKey:
     """Where the twin keeps an object of the application `shop`."""
     return (ref.group, PLURALS[ref], ref.namespace, ref.name)
 
@@ -147,7 +147,7 @@ class SimZone(ZoneWorld):
     def __init__(self, world: Recorder, zone: Zone) -> None:
         super().__init__(zone, world.clock)
         self._sim = world
-        self.in_flight: dict[int, tuple[Permit, ControllerProcess]] = {}
+        self.in_flight: dict[int, tuple[Permit, SimProcess]] = {}
         self.failing_checks = Layers()
         self._writer = ""
 
@@ -159,7 +159,7 @@ class SimZone(ZoneWorld):
         serves = cluster is None or self._sim.serves(cluster, steered.application)
         return serves and not self.failing_checks.has(record.identifier)
 
-    def answers(self, version: Version, healthy: Health = all_healthy) -> Mapping[RecordKey, RecordSet]:
+    def answers(self, version: Version, healthy: IsHealthy = all_healthy) -> Mapping[RecordKey, RecordSet]:
         """The record sets of a version, with a steered name as the addresses that clients get.
 
         By default the owner's health checks pass: they must not hide a member that the controller has left on.

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
-from failover.lab.twins.routed_name import OFF_CHECK, Health, RoutedName, all_healthy
+from failover.lab.twins.routed_name import OFF_CHECK, IsHealthy, RoutedName, all_healthy
 from failover.model.ids import ClusterName
 from failover.model.members import Routing, Weight
 from failover.model.policy import Application, ClusterEntry, Policy
@@ -67,7 +67,7 @@ class SteeredName:
         entry = self.clusters.get(record.identifier)
         return entry.name if entry is not None else None
 
-    def answers(self, held: RoutedName, healthy: Health = all_healthy) -> RecordSet:
+    def answers(self, held: RoutedName, healthy: IsHealthy = all_healthy) -> RecordSet:
         """Where clients go, as a weighted A record set of the clusters' addresses. Each type has an equal part of the clients."""
         kinds, shares = sorted({one.record_type for one in held.records}), dict[str, float]()
         for kind in kinds:

@@ -16,7 +16,7 @@ from .fleet import SHAPES, Shape
 from .oracles import DATABASE_ORACLES, ORACLES
 from .player import LEAST_S, Result, ScheduledFault, play, schedule_of
 
-Progress = Callable[["Sweep", int], None]
+OnProgress = Callable[["Sweep", int], None]
 """Called after each seed with the results so far and the total number of seeds."""
 
 
@@ -88,7 +88,7 @@ def sweep(
     only: Sequence[str] = (),
     least_s: float = LEAST_S,
     processes: int | None = None,
-    progress: Progress | None = None,
+    progress: OnProgress | None = None,
 ) -> Sweep:
     """Play all seeds. The result does not depend on the number of processes."""
     began, found = time.monotonic(), Sweep()
@@ -104,7 +104,7 @@ def sweep(
     return found
 
 
-def _gather(found: Sweep, results: Iterable[Result], total: int, progress: Progress | None) -> None:
+def _gather(found: Sweep, results: Iterable[Result], total: int, progress: OnProgress | None) -> None:
     for result in results:
         found.add(result)
         if progress is not None:

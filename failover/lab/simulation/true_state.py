@@ -18,7 +18,7 @@ from failover.model.policy import Policy, WorkloadRef
 from failover.model.records import RecordSet, RecordType
 
 from . import trace
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .databases.policy import with_database
 from .databases.truth import database_of
 from .fault_layers import AttributeOverrides, Layers
@@ -97,7 +97,7 @@ class TrueState:
         self.lines: list[str] = []
         self.durable_upto = 0
         self.durable_intents: set[str] = set()
-        self.processes: list[ControllerProcess] = []
+        self.processes: list[SimProcess] = []
         self.journal_heads: dict[str, tuple[int, str]] = {}
         """By vantage: sequence number and hash of the latest journal entry that a controller reported to it."""
         self.background_tasks: list[asyncio.Future[Any]] = []
@@ -266,7 +266,7 @@ class TrueState:
         placed = (one for one in self.policy.fleet.vantages if one.controller and one.region)
         return {one.name: self._clusters_of_region[one.region][0] for one in placed}
 
-    def vantage_of(self, process: ControllerProcess) -> VantageState:
+    def vantage_of(self, process: SimProcess) -> VantageState:
         return self.vantages[VantageName(process.vantage)]
 
     def etcd_trouble(self, vantage: str) -> str:
@@ -421,7 +421,7 @@ class TrueState:
         self.durable_upto, self.durable_intents = 0, set()
         self.note(trace.ControllerEvent(at=self.mono, holder="", what="restored"))
 
-    def leased_until(self, process: ControllerProcess, epoch: Epoch) -> float:
+    def leased_until(self, process: SimProcess, epoch: Epoch) -> float:
         """Until when a process may send changes in this epoch, by the store's record of its lease."""
         return process.leases.get(epoch, float("-inf")) - self.policy.fleet.timing.lease_margin_s
 

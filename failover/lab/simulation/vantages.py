@@ -16,7 +16,7 @@ from failover.model.observation import Observation, Outcome, ProbeDefinition, Pr
 from failover.model.policy import Policy
 
 from . import trace
-from .controller_processes import ControllerProcess
+from .controller_processes import SimProcess
 from .fault_layers import Layers
 
 TRANSPORT_S = 0.05
@@ -36,7 +36,7 @@ class VantageState:
     faults: Layers = field(default_factory=Layers)
 
 
-class Series(NamedTuple):
+class NextProbe(NamedTuple):
     """The next probe of a series. `number` orders probes of the same moment."""
 
     at: float
@@ -70,7 +70,7 @@ class Network(Protocol):
     policy: Policy
     dice_of_checks: random.Random
     random: random.Random
-    processes: list[ControllerProcess]
+    processes: list[SimProcess]
     journal_heads: dict[str, tuple[int, str]]
 
     @property
@@ -101,7 +101,7 @@ class Probing:
         self._jitter = world.policy.fleet.timing.jitter
         self._sequence = 0
         self._stopped = False
-        self._series: list[Series] = []
+        self._series: list[NextProbe] = []
         self._sent: list[PendingObservation] = []
         self._pull_at = world.mono
         self._pull()
@@ -124,7 +124,7 @@ class Probing:
         kept = {item.definition.key for item in self._series}
         numbers = count(max((item.number for item in self._series), default=-1) + 1)
         self._series += [
-            Series(
+            NextProbe(
                 now + self._dice(item).uniform(0, item.interval_s), next(numbers), item, item.definition_hash
             )
             for key, item in wanted.items()
@@ -161,7 +161,7 @@ class Probing:
                 1 - self._jitter, 1 + self._jitter
             )
             at = max(due.at + pace, now + latency_s)
-            heapq.heapreplace(self._series, Series(at, due.number, due.definition, due.digest))
+            heapq.heapreplace(self._series, NextProbe(at, due.number, due.definition, due.digest))
         arrived: list[PendingObservation] = []
         while self._sent and self._sent[0].at <= now:
             arrived.append(heapq.heappop(self._sent))

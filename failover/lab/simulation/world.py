@@ -10,7 +10,7 @@ from failover.controller.app import Controller
 from failover.controller.assembly import Host, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
-from failover.controller.ports import ApiServer, Identity, Ports
+from failover.controller.ports import ApiAddress, Identity, Ports
 from failover.model.errors import FailoverError, Refused
 from failover.model.ids import VantageName
 from failover.model.observation import Observation, Outcome
@@ -19,7 +19,7 @@ from failover.model.telemetry import FIGURES, TelemetryEvent
 from failover.supervision import start_task
 
 from . import trace
-from .controller_processes import ControllerProcess, ProcessClock, SimSource
+from .controller_processes import ProcessClock, SimProcess, SimSource
 from .databases.port import SimDriver
 from .fleet import WHOLE, Shape
 from .pushed_source import PushedSource
@@ -146,7 +146,7 @@ class SimulatedWorld(TrueState):
 
     # -- lives ---------------------------------------------------------------------------------------------------------
 
-    def boot(self) -> ControllerProcess:
+    def boot(self) -> SimProcess:
         """Start a controller process on the shared store. In an installed fleet: all that are missing and can run.
 
         Returns the process that started last.
@@ -191,7 +191,7 @@ class SimulatedWorld(TrueState):
 
     def _start(self, vantage: str) -> None:
         number = len(self.processes) + 1
-        process = ControllerProcess(
+        process = SimProcess(
             holder=f"controller-{number}",
             vantage=vantage,
             clock=ProcessClock(self.clock),
@@ -211,7 +211,7 @@ class SimulatedWorld(TrueState):
             zones={name: SimZonePort(self, target, process) for name, target in self.zones.items()},
             databases={one.name: SimDriver(self, process) for one in self.policy.databases},
             api_servers={
-                name: ApiServer(address="192.0.2.1", port=6443, server_name=str(name), ca_pem="")
+                name: ApiAddress(address="192.0.2.1", port=6443, server_name=str(name), ca_pem="")
                 for name in self.clusters
             },
             identity=Identity(holder=process.holder, boot_id="machine-1", process=number),
@@ -237,7 +237,7 @@ class SimulatedWorld(TrueState):
         self.processes.append(process)
         self.note(trace.ControllerEvent(at=self.mono, holder=process.holder, what="boot"))
 
-    def _witness_of(self, process: ControllerProcess, prober: SimProber) -> Callable[[Observation], None]:
+    def _witness_of(self, process: SimProcess, prober: SimProber) -> Callable[[Observation], None]:
         """Tells the oracles of each observation, once, that the process makes or takes from another one's note."""
         taken: set[str] = set()
 
@@ -264,7 +264,7 @@ class SimulatedWorld(TrueState):
             for loop in controller.standby_loops() if self.homes else ():
                 group.create_task(loop)
 
-    async def _serve(self, process: ControllerProcess, ports: Ports, host: Host) -> None:
+    async def _serve(self, process: SimProcess, ports: Ports, host: Host) -> None:
         """Start from the policy in the store, and run every loop."""
         source = PushedSource(self, process)
         source.store = ports.store
@@ -272,7 +272,7 @@ class SimulatedWorld(TrueState):
         process.controller = assemble(ports, source.load(), replace(host, source=source))
         await process.controller.serve()
 
-    async def kill(self, process: ControllerProcess) -> None:
+    async def kill(self, process: SimProcess) -> None:
         """Kill the process like SIGKILL: it releases no lease and writes nothing more."""
         if process.task is None or (process.controller is None and not (self.homes and process.alive)):
             return
@@ -292,7 +292,7 @@ class SimulatedWorld(TrueState):
         self.note(trace.ControllerEvent(at=self.mono, holder=process.holder, what="killed"))
 
     @property
-    def acting(self) -> ControllerProcess | None:
+    def acting(self) -> SimProcess | None:
         """The process of the active controller, or else any running one. Frozen processes come last."""
         alive = [process for process in self.processes if process.alive and process.controller is not None]
         alive.sort(key=lambda process: not process.clock.running.is_set())
@@ -321,7 +321,7 @@ class SimulatedWorld(TrueState):
         return asking.result() if done else {"error": "no answer in time"}
 
     async def _run_command(
-        self, process: ControllerProcess, controller: Controller, verb: str, request: dict[str, Any]
+        self, process: SimProcess, controller: Controller, verb: str, request: dict[str, Any]
     ) -> dict[str, Any]:
         asked = {"actor": PERSON, "verb": verb, **request}
         refusals: tuple[Refusal, ...] = ()

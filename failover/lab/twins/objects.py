@@ -16,21 +16,21 @@ from failover.lab.kubeapi.discovery import VERBS
 from failover.lab.kubeapi.kinds import CUSTOM, KINDS, Kind, defined_kinds
 from failover.lab.kubeapi.objects import ApiError, Object
 from failover.lab.kubeapi.server_side_apply import with_scaled_by
-from failover.lab.kubeapi.writes import Write, after_write, created
+from failover.lab.kubeapi.writes import WriteRequest, after_write, created
 from failover.lab.twins.workloads import HPA_CONTROLLER, WorkloadHost
 from failover.model.errors import NotFound
 from failover.model.inventory import Autoscaler
 from failover.model.objects import WORKLOAD_KINDS
 from failover.model.policy import WorkloadRef
 
-Key = tuple[str, str, str, str]
+ObjectKey = tuple[str, str, str, str]
 """Group, plural, namespace, name."""
 ALWAYS = frozenset({"default", "kube-system", "failover"})
 """Namespaces of every cluster."""
 
 
 @dataclass(frozen=True, slots=True)
-class Address:
+class ApiPath:
     """What a path names: a kind, a list (`name` "") or an object."""
 
     group: str
@@ -41,11 +41,11 @@ class Address:
     subresource: str = ""
 
     @property
-    def key(self) -> Key:
+    def key(self) -> ObjectKey:
         return (self.group, self.plural, self.namespace, self.name)
 
 
-def address_of(path: str) -> Address:
+def address_of(path: str) -> ApiPath:
     """Read a path such as `/apis/apps/v1/namespaces/shop/deployments/web?force=true`."""
     plain, _, query = path.partition("?")
     parts = [unquote(part) for part in plain.split("/")[1:]]
@@ -55,7 +55,7 @@ def address_of(path: str) -> Address:
         namespace, rest = rest[1], rest[2:]
     plural, name, subresource = (*rest, "", "", "")[:3]
     options = {key: value[0] for key, value in parse_qs(query).items()}
-    return Address(group, plural, namespace, name, options, subresource)
+    return ApiPath(group, plural, namespace, name, options, subresource)
 
 
 class TwinObjects:
@@ -63,14 +63,14 @@ class TwinObjects:
 
     def __init__(self, world: WorkloadHost) -> None:
         self._world = world
-        self._items: dict[Key, Object] = {}
+        self._items: dict[ObjectKey, Object] = {}
         self._made = 100  # no object ever has version 1
         self._custom: dict[tuple[str, str], Kind] = {}
         self.applied: list[str] = []
         """Every object that was created or changed by a request of ours, in order."""
         self.deleted: list[str] = []
         """Every object that a request of ours deleted, in order."""
-        self.refused: dict[Key, str] = {}
+        self.refused: dict[ObjectKey, str] = {}
         """Objects that an admission webhook refuses, and its sentence."""
 
     def kind(self, group: str, plural: str) -> Kind | None:
@@ -106,11 +106,11 @@ class TwinObjects:
         keys = [key for key in known if key[:2] == (group, plural) and namespace in ("", key[2])]
         return [item for key in keys if (item := self.find(key)) is not None]
 
-    def stored(self) -> dict[Key, Object]:
+    def stored(self) -> dict[ObjectKey, Object]:
         """All objects that requests have written."""
         return dict(self._items)
 
-    def find(self, key: Key) -> Object | None:
+    def find(self, key: ObjectKey) -> Object | None:
         """The object as a read gives it now."""
         item, ref = self._items.get(key), _workload(key)
         if ref is None:
@@ -133,7 +133,7 @@ class TwinObjects:
             self._items[key] = item
         return {**item, "metadata": {**item["metadata"], "resourceVersion": str(workload.version)}}
 
-    def write(self, address: Address, method: str, content: str, body: Object) -> Object:
+    def write(self, address: ApiPath, method: str, content: str, body: Object) -> Object:
         """The object after a request. Raises ApiError as an API server answers."""
         kind = self.kind(address.group, address.plural)
         if kind is None:
@@ -148,7 +148,7 @@ class TwinObjects:
         if method == "POST":
             after = created(kind, dict(body), manager)
         else:
-            write = Write(
+            write = WriteRequest(
                 kind=kind,
                 method=method,
                 content=content,
@@ -182,7 +182,7 @@ class TwinObjects:
             or any(ref.namespace == name for ref in self._world.workloads)
         )
 
-    def _keep(self, kind: Kind, key: Key, before: Object | None, after: Object, manager: str) -> Object:
+    def _keep(self, kind: Kind, key: ObjectKey, before: Object | None, after: Object, manager: str) -> Object:
         """Store the object under its next version, and let the cluster follow it."""
         self._made += 1
         uid = before["metadata"]["uid"] if before else f"uid-{self._world.name}-{self._made}"
@@ -232,7 +232,7 @@ class TwinObjects:
             if 0 < workload.wanted < workload.autoscaler.min_replicas:
                 self._world.set_replicas(ref, workload.autoscaler.min_replicas, HPA_CONTROLLER)
 
-    def delete(self, address: Address, options: Object) -> Object:
+    def delete(self, address: ApiPath, options: Object) -> Object:
         """The answer to a request that deletes an object. Raises ApiError."""
         item = self.find(address.key)
         if item is None:
@@ -252,7 +252,7 @@ class TwinObjects:
         self.remove(address.key)
         return {"kind": "Status", "status": "Success", "metadata": {}}
 
-    def remove(self, key: Key) -> None:
+    def remove(self, key: ObjectKey) -> None:
         """Somebody deletes an object: with a namespace everything in it, and the objects that have no other owner."""
         gone = [key, *(one for one in self._items if key[:2] == ("", "namespaces") and one[2] == key[3])]
         for one in gone:
@@ -323,7 +323,7 @@ class TwinRequests:
         return {name: item for name, item in found.items() if item is not None}
 
 
-def _workload(key: Key) -> WorkloadRef | None:
+def _workload(key: ObjectKey) -> WorkloadRef | None:
     """The workload that an object is."""
     kind = KINDS.get(key[:2])
     if kind is None or kind.group != "apps" or kind.kind not in WORKLOAD_KINDS:

@@ -4,12 +4,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from failover.model.errors import OutcomeUnknown, TargetError, Unavailable
-from failover.model.notifier import Event, Message, Notifier
+from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.ports import Clock
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Received:
+class ReceivedPage:
     """`notified`: it opened its key, so a pager has woken somebody. `at`: monotonic seconds."""
 
     at: float
@@ -26,7 +26,7 @@ class Receivers:
     """
 
     clock: Clock
-    received: list[Received] = field(default_factory=list)
+    received: list[ReceivedPage] = field(default_factory=list)
     open: set[tuple[str, str]] = field(default_factory=set)
     """(notifier, key)"""
     faults: dict[str, Callable[[], TargetError | None]] = field(default_factory=dict)
@@ -48,11 +48,13 @@ class Receivers:
         error = self.faults.get(notifier.name, lambda: None)()
         if error is None or isinstance(error, OutcomeUnknown):
             place = (notifier.name, message.key)
-            notified = message.event is Event.FIRING and place not in self.open
+            notified = message.event is MessageEvent.FIRING and place not in self.open
             self.received.append(
-                Received(at=self.clock.now().mono, notifier=notifier.name, message=message, notified=notified)
+                ReceivedPage(
+                    at=self.clock.now().mono, notifier=notifier.name, message=message, notified=notified
+                )
             )
-            (self.open.add if message.event is Event.FIRING else self.open.discard)(place)
+            (self.open.add if message.event is MessageEvent.FIRING else self.open.discard)(place)
         if error is not None:
             raise error
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from failover.dnszones.steering.members import Steering, steered_set
 from failover.dnszones.steering.memory import parse_memory, txt_values
-from failover.dnszones.steering.routing_records import Checks, RoutingRecord
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
 from failover.dnszones.steering.switching import switched
 from failover.model.members import Fallback, Routing
 from failover.model.records import RecordChange, RecordSet
@@ -16,7 +16,7 @@ from failover.model.records import RecordChange, RecordSet
 OFF_CHECK = "always-fails"
 """The health check that `dns prepare` has created."""
 
-Health = Callable[[RoutingRecord], bool]
+IsHealthy = Callable[[RoutingRecord], bool]
 """Whether the provider finds a record's target healthy."""
 
 
@@ -37,7 +37,7 @@ class RoutedName:
         """The record set that an adapter makes of it."""
         resting = (str(line.resting) for line in parse_memory(self.remembered).values())
         every = frozenset({OFF_CHECK, *resting, *(one.check for one in self.records)})
-        checks = Checks(every=every, off=OFF_CHECK, failing=frozenset({OFF_CHECK}))
+        checks = HealthCheckIds(every=every, off=OFF_CHECK, failing=frozenset({OFF_CHECK}))
         return steered_set(self.name, self.records, self.remembered, steering, checks)
 
     def changed(self, change: RecordChange) -> "RoutedName | None":
@@ -52,7 +52,7 @@ class RoutedName:
             remembered=txt_values(found.lines),
         )
 
-    def shares(self, healthy: Health = all_healthy, record_type: str = "") -> dict[RoutingRecord, float]:
+    def shares(self, healthy: IsHealthy = all_healthy, record_type: str = "") -> dict[RoutingRecord, float]:
         """The share of the answers that each answered record gets; of the first type by default.
 
         Only a record with a check, or one that evaluates its target, can be unhealthy. If all are, all count as healthy. Askers
@@ -72,7 +72,7 @@ class RoutedName:
             return {one: one.weight / total for one in chosen if one.weight}
         return {one: 1 / len(chosen) for one in chosen}
 
-    def answered(self, healthy: Health = all_healthy) -> set[str]:
+    def answered(self, healthy: IsHealthy = all_healthy) -> set[str]:
         """The set identifiers of the records that clients of any type get."""
         kinds = {one.record_type for one in self.records}
         return {one.identifier for kind in kinds for one in self.shares(healthy, kind)}

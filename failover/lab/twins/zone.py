@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_unsafe_change
-from failover.dnszones.http.api_readback import ApiReadBack, Progress
-from failover.dnszones.http.listing import Listing
+from failover.dnszones.http.api_readback import ApiReadBack, ChangeProgress
+from failover.dnszones.http.listing import ListedNames
 from failover.dnszones.rfc2136.update_message import ATOMIC_NAMES
 from failover.dnszones.steering.members import Steering
 from failover.dnszones.steering.routing_records import RoutingRecord
@@ -225,14 +225,14 @@ class TwinZone:
         self._serial: int | None = None
         self._keys: dict[tuple[str, str], RecordKey] = {}
         """Names and types that were asked for, in the zone's spelling: parsing a name costs more than the rest of a read."""
-        self._listing = Listing(others=Steering(zone=self.name))
+        self._listing = ListedNames(others=Steering(zone=self.name))
         self._api = ApiReadBack(
             self._zone.provider, mono=lambda: self._clock.now().mono, progress=_settled, read=self._read_again
         )
 
     def follow(self, policy: Policy) -> None:
         """Follow the steered names of a policy."""
-        self._listing = Listing.of(policy, self.name)
+        self._listing = ListedNames.of(policy, self.name)
 
     @property
     def capabilities(self) -> ZoneCapabilities:
@@ -463,10 +463,10 @@ class TwinZone:
         return absolute.to_text()
 
 
-async def _settled(change: str) -> Progress:
+async def _settled(change: str) -> ChangeProgress:
     """The API's progress of a change. `ZoneWorld.pending` stands for one that is not settled."""
     del change
-    return Progress.SETTLED
+    return ChangeProgress.SETTLED
 
 
 def values_of(record_set: RecordSet | None) -> tuple[str, ...]:

@@ -28,7 +28,7 @@ DEMOTION_S = 25.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class DatabaseFinding:
     """`member`: "" where it is about the whole database. `pages`: it needs a person now."""
 
     code: str
@@ -41,7 +41,7 @@ class Finding:
 
 def findings_of(
     found: Situation, snapshot: Snapshot, *, moving: bool, fencing: bool, why: str = ""
-) -> list[Finding]:
+) -> list[DatabaseFinding]:
     """`moving`, `fencing`: a run is at work on its writer, or on an owed fence. `why`: automation's reason to promote nothing."""
     rows = [*_two_writers(found, fencing=fencing), *_deposed(found, moving=moving)]
     if not moving and not found.writes(found.state.writer):
@@ -60,7 +60,7 @@ def findings_of(
     return rows
 
 
-def _slow_move(found: Situation) -> Iterator[Finding]:
+def _slow_move(found: Situation) -> Iterator[DatabaseFinding]:
     """A planned move that has left the database without a writer for long. After a loss, the loss itself pages."""
     silent_s = found.state.silent_s(found.now)
     # The last segment is archived and replayed, and the promotion asks the archive for timelines.
@@ -69,10 +69,10 @@ def _slow_move(found: Situation) -> Iterator[Finding]:
         return
     summary = f"no member of database {found.name} answers as its writer"
     sentence = f"{capitalised(summary)} for over {limit_s:.0f} s. Its move still waits: look at the member that the run names."
-    yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
+    yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
-def _hung_demotion(found: Situation) -> Iterator[Finding]:
+def _hung_demotion(found: Situation) -> Iterator[DatabaseFinding]:
     record = found.state.record
     if record.demoted is None or record.handover is not None or record.pending or record.at is None:
         return
@@ -83,10 +83,10 @@ def _hung_demotion(found: Situation) -> Iterator[Finding]:
             f"{capitalised(summary)} since {clock_text(record.at, found.now)}: {found.member(name).look.unsteady or found.silence(name)}. "
             "PostgreSQL stops only once its archive and its standbys have all of its log: read the log of its primary."
         )
-        yield Finding(code="member-not-ready", member=name, summary=summary, sentence=sentence)
+        yield DatabaseFinding(code="member-not-ready", member=name, summary=summary, sentence=sentence)
 
 
-def _no_commits(found: Situation) -> Iterator[Finding]:
+def _no_commits(found: Situation) -> Iterator[DatabaseFinding]:
     """A writer that acknowledges nothing is no writer to its clients, so the page `no-writer` goes on."""
     writer = found.state.writer
     if writer is None or not found.writes(writer) or (since := found.member(writer).blocked_mono) is None:
@@ -94,7 +94,7 @@ def _no_commits(found: Situation) -> Iterator[Finding]:
     if found.now.mono - since >= PATIENCE_S:
         summary = f"the writer of {found.name} at {writer} commits nothing"
         sentence = f"{capitalised(summary)}: {found.member(writer).look.commit_obstacle}."
-        yield Finding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
+        yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
 def _is_confirmed_lost(found: Situation, cluster: ClusterName | None) -> bool:
@@ -106,7 +106,7 @@ def _is_confirmed_lost(found: Situation, cluster: ClusterName | None) -> bool:
     )
 
 
-def _stranded_writer(found: Situation) -> Iterator[Finding]:
+def _stranded_writer(found: Situation) -> Iterator[DatabaseFinding]:
     """Automation makes no switchover here, and the applications beside the writer serve nobody until it moves."""
     writer, copy = found.state.writer, found.best_copy()
     if (
@@ -122,12 +122,12 @@ def _stranded_writer(found: Situation) -> Iterator[Finding]:
             f"With a failover, {found.may_be_lost(copy)}:"
         )
         commands = (f"{command_for_writer(found, copy)} --override writer-answers",)
-        yield Finding(
+        yield DatabaseFinding(
             code="writer-stranded", summary=summary, sentence=sentence, commands=commands, pages=True
         )
 
 
-def _two_writers(found: Situation, *, fencing: bool) -> Iterator[Finding]:
+def _two_writers(found: Situation, *, fencing: bool) -> Iterator[DatabaseFinding]:
     writing, writer = found.state.writing(found.now), found.state.writer
     if len(writing) < 2 or writer is None:
         return
@@ -149,7 +149,7 @@ def _two_writers(found: Situation, *, fencing: bool) -> Iterator[Finding]:
         )
     else:
         advice, commands = f"failover cannot fence the old one at {others[0]}: stop it by hand.", ()
-    yield Finding(
+    yield DatabaseFinding(
         code="two-writers",
         summary=summary,
         sentence=f"{summary}. {advice}",
@@ -158,7 +158,7 @@ def _two_writers(found: Situation, *, fencing: bool) -> Iterator[Finding]:
     )
 
 
-def _deposed(found: Situation, *, moving: bool) -> Iterator[Finding]:
+def _deposed(found: Situation, *, moving: bool) -> Iterator[DatabaseFinding]:
     unfenced = found.state.unfenced(found.now)
     for one in found.state.record.deposed:
         name = one.cluster
@@ -180,7 +180,9 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[Finding]:
             ):
                 then, command = way_back(found, name)
                 sentence, commands = f"{sentence} {then}", (command,)
-            yield Finding(code="unfenced", member=name, summary=summary, sentence=sentence, commands=commands)
+            yield DatabaseFinding(
+                code="unfenced", member=name, summary=summary, sentence=sentence, commands=commands
+            )
         else:
             summary = f"the old writer of {found.name} at {name} is no copy yet"
             then, command = way_back(found, name)
@@ -188,7 +190,7 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[Finding]:
             if found.member(name).error and found.member(name).was_fenced:
                 sentence += f" It does not answer now: {found.silence(name)}."
             waits = moving or not (found.manual or found.writes(found.state.writer))
-            yield Finding(
+            yield DatabaseFinding(
                 code="copy-diverged",
                 member=name,
                 summary=summary,
@@ -197,7 +199,7 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[Finding]:
             )
 
 
-def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
+def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
     state, now, writer = found.state, found.now, found.state.writer
     lost = _is_confirmed_lost(found, writer)
     stopped = lossless_target(found)
@@ -213,7 +215,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
         )
     if early or not (lost or stopped or is_seen_without_writer(found)):
         summary = f"the writer of {found.name} cannot be seen"
-        yield Finding(
+        yield DatabaseFinding(
             code="database-unseen",
             summary=summary,
             sentence=f"{summary}: {cause}.",
@@ -236,7 +238,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[Finding]:
     commands = (command_for_writer(found, copy),) if copy is not None else ()
     if forked is not None:
         commands = (f"{found.promote_command(forked)} --override copy-behind",)
-    yield Finding(
+    yield DatabaseFinding(
         code=NO_WRITER,
         summary=summary,
         sentence=f"{summary}. {advice} {capitalised(cause)}.{waits}",
@@ -275,7 +277,7 @@ def _why_diverged(found: Situation, name: ClusterName) -> str:
     return found.member(name).diverged or (old if beyond and found.writes(found.state.writer) else "")
 
 
-def _diverged(found: Situation) -> Iterator[Finding]:
+def _diverged(found: Situation) -> Iterator[DatabaseFinding]:
     for name in (one for one in _others(found) if _why_diverged(found, one)):
         summary = f"the member of {found.name} at {name} is no copy of its writer"
         advice = (
@@ -284,10 +286,10 @@ def _diverged(found: Situation) -> Iterator[Finding]:
             else "Correct the policy, or clone it anew from the writer"
         )
         sentence = f"{summary}: {_why_diverged(found, name)}. {advice}."
-        yield Finding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
+        yield DatabaseFinding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
 
 
-def _copies(found: Situation) -> Iterator[Finding]:
+def _copies(found: Situation) -> Iterator[DatabaseFinding]:
     state = found.state
     for name in (one for one in _others(found) if not _why_diverged(found, one)):
         source, commands = found.member(name).look.source, tuple[str, ...]()
@@ -298,7 +300,7 @@ def _copies(found: Situation) -> Iterator[Finding]:
                     f"{behind}: it is set to follow {source}",
                     (found.switch_command(state.writer),),
                 )
-            yield Finding(
+            yield DatabaseFinding(
                 code="copy-behind",
                 member=name,
                 summary=summary,
@@ -307,7 +309,7 @@ def _copies(found: Situation) -> Iterator[Finding]:
             )
 
 
-def _obstacles(found: Situation) -> Iterator[Finding]:
+def _obstacles(found: Situation) -> Iterator[DatabaseFinding]:
     for member in map(found.member, found.database.clusters):
         if (
             member.answers(found.now)
@@ -316,7 +318,9 @@ def _obstacles(found: Situation) -> Iterator[Finding]:
         ):
             summary = f"the member of {found.name} at {member.cluster} cannot change its role"
             sentence = f"{summary}: {member.look.obstacle}."
-            yield Finding(code="member-not-ready", member=member.cluster, summary=summary, sentence=sentence)
+            yield DatabaseFinding(
+                code="member-not-ready", member=member.cluster, summary=summary, sentence=sentence
+            )
 
 
 def _behind(found: Situation, name: ClusterName) -> str:
@@ -336,7 +340,7 @@ def _behind(found: Situation, name: ClusterName) -> str:
     return f"{has}. See to {'the archive that feeds it' if found.member(name).look.from_archive else 'its replication'}"
 
 
-def _name(found: Situation, snapshot: Snapshot) -> Iterator[Finding]:
+def _name(found: Situation, snapshot: Snapshot) -> Iterator[DatabaseFinding]:
     writer, dns = found.state.writer, found.database.dns
     change = name_change(found, snapshot, writer) if writer is not None else None
     if (
@@ -348,11 +352,11 @@ def _name(found: Situation, snapshot: Snapshot) -> Iterator[Finding]:
         return
     summary = f"{dns.name} does not lead to the writer of {found.name}"
     if isinstance(change, Refusal):
-        yield Finding(code="writer-name", summary=summary, sentence=f"{change.sentence}.")
+        yield DatabaseFinding(code="writer-name", summary=summary, sentence=f"{change.sentence}.")
     else:
         now = f"it leads to {change.before.values[0]}" if change.before else "it does not exist"
         sentence = f"{summary} at {writer}: {now}."
-        yield Finding(
+        yield DatabaseFinding(
             code="writer-name",
             summary=summary,
             sentence=sentence,

@@ -13,22 +13,22 @@ from failover.model.reasons import Refusal
 from failover.model.text import some
 from failover.planner.failback.rows import (
     capacity_of,
-    deleted_at_home,
+    missing_workload_refusals,
     notes_of,
     overloaded_home,
     placement_rows,
 )
 from failover.planner.failback.steps import failback_steps
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.names import Outlook, carriers_of, duties_of
+from failover.planner.intended.names import AfterPlan, carriers_of, duties_of
 from failover.planner.intended.versions import Renewal, plan_renewal
 from failover.planner.needs import clients_in, need_of
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.records.ramp import Ramp, plan_ramp
 from failover.planner.service import service, while_draining
 from failover.planner.steps.builder import ApplicationSteps
-from failover.planner.target.aim import Growth, duties_after, grown, reached_by, shrunk, too_small
-from failover.planner.target.changes import Change, changes_of, replicas_after
+from failover.planner.target.aim import GrownTargets, duties_after, grown, reached_by, shrunk, too_small
+from failover.planner.target.changes import TargetChange, changes_of, replicas_after
 from failover.planner.target.room import Room
 from failover.planner.target.shares import hold_autoscalers
 from failover.planner.target.target import Target, Targets
@@ -67,7 +67,9 @@ def plan_failback(
     refusal = refusal or overloaded_home(fleet, application, targets)
     refusal = refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
     held_back = (
-        () if refusal else (*renewal.refusals, *ramp.held_back, *deleted_at_home(fleet, application, targets))
+        ()
+        if refusal
+        else (*renewal.refusals, *ramp.held_back, *missing_workload_refusals(fleet, application, targets))
     )
     added = sum(one.added for one in _changes(fleet, targets) if one.added > 0)
     unplaced = sum(one.unplaced for one in targets.values())
@@ -122,7 +124,7 @@ def _too_small(fleet: FleetView, application: Application, targets: Targets) -> 
     """Refuses a home that has all its resting replicas, and too few for the clients of other lost clusters."""
     if not fleet.sources or not any(one.others_away for one in targets.values()):
         return None
-    outlook = Outlook(replicas=replicas_after(fleet, targets), returning=fleet.sources)
+    outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=fleet.sources)
     for name, sentence in too_small(
         fleet, application, targets, duties_of(fleet, application, outlook)
     ).items():
@@ -134,7 +136,7 @@ def _too_small(fleet: FleetView, application: Application, targets: Targets) -> 
     return None
 
 
-def _changes(fleet: FleetView, targets: Targets) -> Iterator[Change]:
+def _changes(fleet: FleetView, targets: Targets) -> Iterator[TargetChange]:
     return (one for target in targets.values() for one in changes_of(fleet, target))
 
 
@@ -158,7 +160,7 @@ def placed_in(application: Application) -> list[ClusterName]:
 def _with_clients(
     fleet: FleetView,
     application: Application,
-    growth: Growth,
+    growth: GrownTargets,
     renewal: Renewal,
     making_room: Collection[ClusterName],
 ) -> tuple[Targets, Ramp]:

@@ -111,7 +111,9 @@ def overloaded_home(fleet: FleetView, application: Application, targets: Targets
     return None
 
 
-def deleted_at_home(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Refusal]:
+def missing_workload_refusals(
+    fleet: FleetView, application: Application, targets: Targets
+) -> Iterator[Refusal]:
     """The workloads that cannot return, because somebody has deleted them and no manifest brings them back.
 
     One that is gone from all clusters is left to `missing_workloads`.

@@ -15,7 +15,7 @@ from failover.planner.records.record_changes import current_set, publishes_one, 
 from failover.planner.targets import cordon_of
 from failover.planner.together.groups import groups_of, scales_to_zero
 
-Replicas = Mapping[tuple[ClusterName, WorkloadRef], int]
+ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
 
 
 class Duty(Enum):
@@ -36,15 +36,15 @@ class Duty(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outlook:
+class AfterPlan:
     """The changes of a plan. `replicas`: afterwards. `returning`: clusters whose move it closes. `renewed`: those that get the version."""
 
-    replicas: Replicas = field(default_factory=dict)
+    replicas: ReplicaCounts = field(default_factory=dict)
     returning: Collection[ClusterName] = ()
     renewed: Collection[ClusterName] = ()
 
 
-AS_IT_IS = Outlook()
+AS_IT_IS = AfterPlan()
 Duties = Mapping[ClusterName, Duty]
 
 
@@ -66,7 +66,7 @@ def carriers_of(fleet: FleetView, application: Application) -> Sequence[Workload
 def duties_of(
     fleet: FleetView,
     application: Application,
-    outlook: Outlook = AS_IT_IS,
+    outlook: AfterPlan = AS_IT_IS,
     clusters: Collection[ClusterName] = (),
 ) -> Duties:
     """The duty of each cluster that one of the application's names lists. `clusters`: asks about these instead, listed or not."""
@@ -91,7 +91,7 @@ def duties_of(
     return {name: _duty(fleet, application, name, running, needed, outlook) for name in clusters}
 
 
-def _after(fleet: FleetView, outlook: Outlook, cluster: ClusterName, ref: WorkloadRef) -> int:
+def _after(fleet: FleetView, outlook: AfterPlan, cluster: ClusterName, ref: WorkloadRef) -> int:
     state = fleet.state(cluster, ref)
     return outlook.replicas.get((cluster, ref), state.wanted if state is not None else 0)
 
@@ -102,7 +102,7 @@ def _duty(
     cluster: ClusterName,
     running: list[Workload],
     needed: Collection[WorkloadRef],
-    outlook: Outlook,
+    outlook: AfterPlan,
 ) -> Duty:
     """`running`: the workloads that carry clients and run somewhere. `needed`: those without which a cluster serves nobody."""
     returns = cluster in outlook.returning
@@ -143,7 +143,7 @@ def _rows(
     application: Application,
     cluster: ClusterName,
     running: list[Workload],
-    outlook: Outlook,
+    outlook: AfterPlan,
 ) -> dict[WorkloadRef, tuple[int, WorkloadState | None]]:
     placed = application.workloads_at(cluster)
     refs = (one.ref for one in running if one.ref in placed)
@@ -156,7 +156,7 @@ def _by_replicas(
     cluster: ClusterName,
     running: list[Workload],
     needed: Collection[WorkloadRef],
-    outlook: Outlook,
+    outlook: AfterPlan,
 ) -> Duty:
     """A plan waits for the replicas that it adds or renews, so they count as ready."""
     if not application.workloads:

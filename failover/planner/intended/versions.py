@@ -11,7 +11,7 @@ from failover.model.reasons import Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.model.text import some
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.names import Replicas
+from failover.planner.intended.names import ReplicaCounts
 from failover.planner.objects.cluster_work import wait_until_served, work_in_cluster
 from failover.planner.objects.holds import obstacles_in
 from failover.planner.objects.jobs import OnceJobs
@@ -146,7 +146,7 @@ def _refusal(fleet: FleetView, due: Release, reading: ClusterObjects) -> Refusal
 
 
 def renewal_steps(
-    fleet: FleetView, application: Application, renewal: Renewal, after: Replicas, grow: Sequence[Step]
+    fleet: FleetView, application: Application, renewal: Renewal, after: ReplicaCounts, grow: Sequence[Step]
 ) -> tuple[list[Step], list[Step]]:
     """(the changes of objects, followed by `grow` with the objects that each step needs; the waits for the rollouts)."""
     build = Builder(application=application.name)

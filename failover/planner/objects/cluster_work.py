@@ -8,12 +8,12 @@ from failover.model.objects import (
     REGISTRATION_KINDS,
     ClusterObjects,
     JobScope,
+    ObjectStanding,
     ObjectState,
     OwnedObject,
     Progress,
     Readiness,
     Release,
-    Standing,
     WantedObject,
 )
 from failover.model.plan import ObjectRow
@@ -32,7 +32,7 @@ from failover.planner.objects.object_steps import (
 from failover.planner.objects.residents import servers_of, wait_for_servers
 from failover.planner.objects.standing import rows_of
 
-OF_OUR_JOBS = (Standing.MISSING, Standing.SAME, Standing.DIFFERS, Standing.FAILED)
+OF_OUR_JOBS = (ObjectStanding.MISSING, ObjectStanding.SAME, ObjectStanding.DIFFERS, ObjectStanding.FAILED)
 UNSEEN_END = Readiness(progress=Progress.UNKNOWN, detail="it has cleaned itself up, and its end was not seen")
 
 
@@ -74,7 +74,7 @@ def work_in_cluster(
     states = {state.ref: state for state in reading.states}
     owned = {row.ref: row for row in reading.owned}
     upgrades = any(
-        row.standing is Standing.DIFFERS and item.traits.hook is None and item.ref.kind != "Namespace"
+        row.standing is ObjectStanding.DIFFERS and item.traits.hook is None and item.ref.kind != "Namespace"
         for row, item in zip(found, wanted, strict=False)
     )
     rows, work = list[ObjectRow](), list[ObjectWork]()
@@ -85,12 +85,12 @@ def work_in_cluster(
                 wanted=item,
                 wait=replace(wait_step(application.name, reading.cluster, item.ref), assumed=True),
             )
-        elif row.standing is not Standing.FAILED and not is_due(
+        elif row.standing is not ObjectStanding.FAILED and not is_due(
             item, installed=item.ref in owned, upgrades=upgrades
         ):
             if state is None or not state.exists:
                 continue
-            row = replace(row, standing=Standing.SAME, detail="")
+            row = replace(row, standing=ObjectStanding.SAME, detail="")
         elif state is not None and item.ref.is_job and row.standing in OF_OUR_JOBS:
             one = job_work(fleet, application.name, row, item, state, owned.get(item.ref))
         elif state is not None and not held:
@@ -111,12 +111,12 @@ def _work(
     owned: OwnedObject | None,
 ) -> ObjectWork | None:
     """The work for an object that is no Job; None if it stays as it is."""
-    if row.standing is Standing.REFUSED and may_replace(fleet, item, state):
+    if row.standing is ObjectStanding.REFUSED and may_replace(fleet, item, state):
         change = object_step(application.name, row, item, reason=_replaced(state))
         return ObjectWork(wanted=item, change=change, replaces=state.uid)
     if not (why := _why(fleet, row, outdated=owned is not None and owned.digest != item.digest)):
         return None
-    force = row.standing in (Standing.NOT_OURS, Standing.CONFLICT)
+    force = row.standing in (ObjectStanding.NOT_OURS, ObjectStanding.CONFLICT)
     return ObjectWork(
         wanted=item,
         change=object_step(application.name, row, item, uid=state.uid, force=force, reason=why),
@@ -135,7 +135,7 @@ def _with_result(
     if state is None:
         return row
     readiness = state.readiness
-    if not state.exists and owned is not None and row.standing is Standing.SAME:
+    if not state.exists and owned is not None and row.standing is ObjectStanding.SAME:
         ended = owned.outcome is Progress.READY
         readiness = Readiness(progress=Progress.READY) if ended else UNSEEN_END
     detail = _replaced(state) if work is not None and work.replaces and not row.object.is_job else row.detail
@@ -147,17 +147,17 @@ def _with_result(
 def _why(fleet: FleetView, row: ObjectRow, *, outdated: bool) -> str:
     """Why an object is applied; "" if it is not. `outdated`: it was last applied in another version."""
     match row.standing:
-        case Standing.MISSING:
+        case ObjectStanding.MISSING:
             return "it is missing"
         case _ if fleet.request.creates_only and not fleet.request.renews:
             return ""
-        case Standing.DIFFERS:
+        case ObjectStanding.DIFFERS:
             return f"it differs: {row.detail}"
-        case Standing.SAME if outdated and row.object.kind != "Namespace":
+        case ObjectStanding.SAME if outdated and row.object.kind != "Namespace":
             return "it has the values of this version, and the mark of another"
-        case Standing.NOT_OURS if _asked(fleet, ADOPT):
+        case ObjectStanding.NOT_OURS if _asked(fleet, ADOPT):
             return "it is adopted"
-        case Standing.CONFLICT if _asked(fleet, FORCE):
+        case ObjectStanding.CONFLICT if _asked(fleet, FORCE):
             return f"it differs, and its fields are adopted: {row.detail}"
     return ""
 

@@ -13,8 +13,8 @@ from failover.model.objects import (
     REGISTRATION_KINDS,
     ClusterObjects,
     ObjectRef,
+    ObjectStanding,
     Release,
-    Standing,
     WantedObject,
 )
 from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
@@ -39,13 +39,13 @@ from failover.planner.objects.residents import (
 from failover.planner.objects.standing import rows_of
 
 States = dict[tuple[ClusterName, WorkloadRef], WorkloadState]
-Place = tuple[ClusterName, ApplicationName]
+ApplicationAt = tuple[ClusterName, ApplicationName]
 ADOPT = "not-ours"
 """The rule that a person overrides to adopt an object that failover did not create."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Webhooks:
+class WebhookServers:
     """The servers of an application's webhooks in one cluster. `stopped`: those of them and of their helpers that have no replica."""
 
     servers: tuple[WantedObject, ...]
@@ -56,11 +56,11 @@ class Webhooks:
 class Creations:
     """`missing`: what each cluster lacks and could get. `impossible`: why another one cannot get what it lacks."""
 
-    missing: Mapping[Place, tuple[tuple[ObjectRow, WantedObject], ...]] = field(default_factory=dict)
-    impossible: Mapping[Place, str] = field(default_factory=dict)
+    missing: Mapping[ApplicationAt, tuple[tuple[ObjectRow, WantedObject], ...]] = field(default_factory=dict)
+    impossible: Mapping[ApplicationAt, str] = field(default_factory=dict)
     scheduling: Mapping[tuple[ClusterName, ObjectRef], Scheduling] = field(default_factory=dict)
     """Of the missing workloads that have rules about nodes."""
-    webhooks: Mapping[Place, Webhooks] = field(default_factory=dict)
+    webhooks: Mapping[ApplicationAt, WebhookServers] = field(default_factory=dict)
 
 
 def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_s: float) -> Creations:
@@ -69,8 +69,8 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
     Only a deploy brings a version that has not run anywhere yet.
     """
     deploys = request.run_kind is RunKind.DEPLOY
-    missing: dict[Place, tuple[tuple[ObjectRow, WantedObject], ...]] = {}
-    impossible: dict[Place, str] = {}
+    missing: dict[ApplicationAt, tuple[tuple[ObjectRow, WantedObject], ...]] = {}
+    impossible: dict[ApplicationAt, str] = {}
     recent = [
         seen
         for seen in snapshot.objects
@@ -109,7 +109,7 @@ def _webhooks(
     wanted: Sequence[WantedObject],
     states: States,
     lacking: Iterable[tuple[ObjectRow, WantedObject]],
-) -> Webhooks:
+) -> WebhookServers:
     """Leaves out workloads that the cluster neither has nor can get."""
     coming = {item.ref for _, item in lacking}
 
@@ -120,7 +120,7 @@ def _webhooks(
     counts = {
         ref: replicas(item, ref) for item in wanted if item.traits.webhook and (ref := item.ref.workload)
     }
-    return Webhooks(
+    return WebhookServers(
         servers=tuple(
             item
             for item in servers_of(wanted)
@@ -141,26 +141,28 @@ def _lacking(
     wanted = release.clusters.get(seen.cluster, ())
     wanted = tuple(item for item in wanted if deploys or not item.needs_a_deploy)
     rows = rows_of(release.application, wanted, seen)[: len(wanted)]
-    runs_it = all(row.standing is not Standing.MISSING for row in rows if row.object.workload)
+    runs_it = all(row.standing is not ObjectStanding.MISSING for row in rows if row.object.workload)
     lacking = tuple(
         (row, item)
         for row, item in zip(rows, wanted, strict=True)
-        if row.standing is Standing.MISSING and (item.traits.job is None or not runs_it)
+        if row.standing is ObjectStanding.MISSING and (item.traits.job is None or not runs_it)
     )
     if deploys:
         return lacking, ""
-    refused = [(row.object, row.detail) for row in rows if row.standing is Standing.REFUSED]
+    refused = [(row.object, row.detail) for row in rows if row.standing is ObjectStanding.REFUSED]
     refs = {row.object for row, _ in lacking}
     refused += [
         (one.ref, one.refused_until_changed)
         for one in seen.states
         if one.refused_until_changed and one.ref in refs
     ]
-    foreign = [row for row in rows if row.standing is Standing.NOT_OURS and row.object.kind != "Namespace"]
+    foreign = [
+        row for row in rows if row.standing is ObjectStanding.NOT_OURS and row.object.kind != "Namespace"
+    ]
     if refused:
         return lacking, f"{seen.cluster} refuses {refused[0][0]}: {refused[0][1]}"
     gone = {ref.name for ref in refs if ref.kind == "Namespace"}
-    unread = (Standing.UNKNOWN, Standing.OWED)
+    unread = (ObjectStanding.UNKNOWN, ObjectStanding.OWED)
     if unknown := [row.object for row in rows if row.standing in unread and row.object.namespace in gone]:
         return lacking, f"{seen.cluster} has lost its namespace, and {unknown[0]} is not at hand"
     if lacking and foreign and not adopts:
@@ -241,7 +243,9 @@ def create_before_scale(
 
 
 def _start_first(
-    webhooks: Webhooks, lacking: Iterable[tuple[ObjectRow, WantedObject]], residents: Collection[WorkloadRef]
+    webhooks: WebhookServers,
+    lacking: Iterable[tuple[ObjectRow, WantedObject]],
+    residents: Collection[WorkloadRef],
 ) -> bool:
     """Whether a server or its registration has yet to come. A single writer starts in an order of its own."""
     refs = [ref for item in webhooks.servers if (ref := item.ref.workload) is not None]

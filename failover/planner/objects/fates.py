@@ -9,10 +9,10 @@ from failover.model.objects import (
     ClusterObjects,
     Listing,
     ObjectAction,
+    ObjectStanding,
     ObjectState,
     Occupant,
     OwnedObject,
-    Standing,
 )
 from failover.model.plan import ObjectRow, RunKind
 from failover.planner.objects.proof import owners_of_data, why_it_stays
@@ -41,7 +41,7 @@ class Fate:
         return ObjectRow(
             cluster=reading.cluster,
             object=self.owned.ref,
-            standing=Standing.MISSING if self.is_gone else Standing.SAME,
+            standing=ObjectStanding.MISSING if self.is_gone else ObjectStanding.SAME,
             applied=self.action is not None,
             action=self.action or ObjectAction.APPLY,
             detail=self.detail,

@@ -9,10 +9,10 @@ from failover.model.objects import (
     UNANSWERED,
     ClusterObjects,
     ObjectRef,
+    ObjectStanding,
     ObjectState,
     Progress,
     Release,
-    Standing,
     WantedObject,
 )
 from failover.model.plan import ObjectRow
@@ -120,8 +120,8 @@ def _unsettled(release: Release, reading: ClusterObjects) -> list[ObjectRow]:
     return [
         row
         for row, item in zip(rows, wanted, strict=False)
-        if row.standing is not Standing.SAME
-        and not (item.needs_a_deploy and row.standing is Standing.MISSING)
+        if row.standing is not ObjectStanding.SAME
+        and not (item.needs_a_deploy and row.standing is ObjectStanding.MISSING)
     ]
 
 
@@ -129,7 +129,8 @@ def _is_upgraded(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> bool:
     """Whether the version changes an object that the cluster has from an earlier one."""
     digests = {row.ref: row.digest for row in reading.owned}
     return any(
-        row.standing is Standing.DIFFERS or digests.get(row.object, row.digest) != row.digest for row in rows
+        row.standing is ObjectStanding.DIFFERS or digests.get(row.object, row.digest) != row.digest
+        for row in rows
     )
 
 
@@ -152,19 +153,19 @@ def _of_object(fleet: FleetView, row: ObjectRow, item: WantedObject, state: Obje
     if state.readiness is not None and state.readiness.progress is Progress.TERMINATING:
         sentence = f"{ref}: {state.readiness.detail}; deploy again once it is gone"
         return Refusal(code="terminating", sentence=sentence)
-    if row.standing is Standing.NOT_OURS and ADOPT not in overrides:
+    if row.standing is ObjectStanding.NOT_OURS and ADOPT not in overrides:
         if ref.kind == "Namespace" or (state.differs == () and not state.refused):
             return None  # it serves as it is
         return Refusal(code="not-ours", sentence=f"{ref} is not ours: {row.detail}", overridable=True)
-    if row.standing is Standing.REFUSED and may_replace(fleet, item, state):
+    if row.standing is ObjectStanding.REFUSED and may_replace(fleet, item, state):
         return None
-    if state.immutable and item.traits.serves and row.standing is Standing.REFUSED:
+    if state.immutable and item.traits.serves and row.standing is ObjectStanding.REFUSED:
         remedy = "give the new workload another name, and prune the old one afterwards"
         sentence = f"{ref} needs to be replaced, and {item.traits.serves[0]} calls it meanwhile: {remedy}"
         return Refusal(code="refused", sentence=sentence)
-    if row.standing is Standing.REFUSED or (row.standing is Standing.NOT_OURS and state.refused):
+    if row.standing is ObjectStanding.REFUSED or (row.standing is ObjectStanding.NOT_OURS and state.refused):
         return Refusal(code="refused", sentence=f"{ref} is refused: {state.refused}")
-    if row.standing is Standing.CONFLICT and FORCE not in overrides:
+    if row.standing is ObjectStanding.CONFLICT and FORCE not in overrides:
         sentence = f"{ref} has a conflict: {row.detail}; `--override conflict` takes the fields"
         return Refusal(code="conflict", sentence=sentence, overridable=True)
     return None

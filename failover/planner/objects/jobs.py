@@ -8,11 +8,11 @@ from failover.model.objects import (
     ClusterObjects,
     JobScope,
     ObjectRef,
+    ObjectStanding,
     ObjectState,
     OwnedObject,
     Progress,
     Release,
-    Standing,
     WantedObject,
 )
 from failover.model.plan import ObjectRow
@@ -137,16 +137,16 @@ def job_work(
     """The steps for a Job that is ours or missing; None if it has done its work. Automation starts only missing ones."""
     running = state.exists and state.readiness is not None and state.readiness.progress is Progress.PENDING
     once, wait = item.traits.job is JobScope.ONCE, wait_step(application, row.cluster, item.ref)
-    if row.standing is Standing.SAME:
+    if row.standing is ObjectStanding.SAME:
         unrecorded = once and state.exists and owned is not None and owned.outcome is not Progress.READY
         return (
             ObjectWork(wanted=item, wait=wait)
             if fleet.request.by_person and (running or unrecorded)
             else None
         )
-    if row.standing is not Standing.MISSING and not fleet.request.by_person:
+    if row.standing is not ObjectStanding.MISSING and not fleet.request.by_person:
         return None
-    reason = "it is missing" if row.standing is Standing.MISSING else f"it runs again: {row.detail}"
+    reason = "it is missing" if row.standing is ObjectStanding.MISSING else f"it runs again: {row.detail}"
     return ObjectWork(
         wanted=item,
         change=object_step(application, row, item, reason=reason),

@@ -28,7 +28,7 @@ GOVERNING = STAGES.index(GOVERNING_KINDS)
 REGISTRATIONS = STAGES.index(REGISTRATION_KINDS)
 WORKLOADS = REGISTRATIONS - 1
 
-Link = ObjectStep | WaitObjectStep | WaitReadyStep | DryRunStep
+ChainStep = ObjectStep | WaitObjectStep | WaitReadyStep | DryRunStep
 Needs = tuple[StepId, ...]
 
 
@@ -97,7 +97,7 @@ class ClusterSteps:
     end of all objects but Jobs and hooks.
     """
 
-    steps: tuple[Link, ...] = ()
+    steps: tuple[ChainStep, ...] = ()
     hooks: Needs = ()
     lead: frozenset[StepId] = frozenset()
     early: Needs = ()
@@ -193,10 +193,10 @@ class _Order:
 
     left: list[ObjectWork]
     hooks: Sequence[ObjectWork]
-    steps: list[Link] = field(default_factory=list)
+    steps: list[ChainStep] = field(default_factory=list)
     needs: Needs = ()
 
-    def then(self, links: Sequence[Link]) -> None:
+    def then(self, links: Sequence[ChainStep]) -> None:
         self.steps += links
         self.needs = (links[-1].id,) if links else self.needs
 

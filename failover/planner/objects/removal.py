@@ -10,7 +10,7 @@ from itertools import groupby
 
 from failover.model.deletion import holds_data, runs_pods
 from failover.model.ids import ApplicationName, ClusterName, StepId
-from failover.model.objects import ClusterObjects, ObjectAction, ObjectRef, Standing
+from failover.model.objects import ClusterObjects, ObjectAction, ObjectRef, ObjectStanding
 from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
@@ -83,7 +83,8 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
                 f"{reading.cluster} cannot be asked now: {counted(len(owned), 'object')} there will be removed once it is back and stable"
             )
             rows += [
-                ObjectRow(cluster=reading.cluster, object=row.ref, standing=Standing.OWED) for row in owned
+                ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectStanding.OWED)
+                for row in owned
             ]
             continue
         own = [fate for fate in fates[reading.cluster] if fate.owned.application == name]
@@ -184,7 +185,9 @@ def _needed(fleet: FleetView, name: ApplicationName, sentence: str) -> Refusal |
 
 
 def _readings_with_deletions(fleet: FleetView, rows: list[ObjectRow]) -> list[ClusterObjects]:
-    deleted = [row for row in rows if row.action is ObjectAction.DELETE and row.standing is Standing.SAME]
+    deleted = [
+        row for row in rows if row.action is ObjectAction.DELETE and row.standing is ObjectStanding.SAME
+    ]
     clusters = {row.cluster for row in deleted}
     return [reading for reading in fleet.snapshot.objects if reading.cluster in clusters]
 

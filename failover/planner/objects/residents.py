@@ -14,8 +14,8 @@ from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.steps import Phase, ScaleField, ScaleStep, Step, WaitReadyStep
 
-Place = tuple[ClusterName, WorkloadRef]
-States = Mapping[Place, WorkloadState]
+WorkloadAt = tuple[ClusterName, WorkloadRef]
+StatesByPlace = Mapping[WorkloadAt, WorkloadState]
 WHY = "the API server calls it"
 
 
@@ -36,9 +36,9 @@ def companions(application: Application, resident: Workload) -> list[Workload]:
     ]
 
 
-def on_standby(application: Application, states: States) -> list[Place]:
+def on_standby(application: Application, states: StatesByPlace) -> list[WorkloadAt]:
     """The residents that run in a cluster without their companions, while these run elsewhere."""
-    found: list[Place] = []
+    found: list[WorkloadAt] = []
     for resident in filter(is_resident, application.workloads):
         others = companions(application, resident)
         clusters = [rule.cluster for rule in resident.placement]

@@ -12,7 +12,7 @@ from failover.model.objects import ObjectAction, ObjectRef, Release
 from failover.model.policy import Application, PlacementRule
 from failover.model.steps import ObjectStep, Phase, WaitObjectStep, WaitReadyStep
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.object_steps import ClusterSteps, Link
+from failover.planner.objects.object_steps import ChainStep, ClusterSteps
 from failover.planner.steps.builder import Builder, ReadyTarget
 
 SOAK = "soak"
@@ -94,7 +94,7 @@ def waves_of(
     return [first, *([[name] for wave in later for name in wave] if one_by_one else filter(None, later))]
 
 
-def changes(step: Link) -> bool:
+def changes(step: ChainStep) -> bool:
     """Whether a step can harm what runs: it changes or deletes an object, or belongs to a Job."""
     if isinstance(step, ObjectStep):
         return step.object.is_job or bool(step.uid) or step.action is ObjectAction.REPLACE

@@ -7,50 +7,52 @@ from failover.model.ids import ApplicationName
 from failover.model.objects import (
     ClusterObjects,
     JobScope,
+    ObjectStanding,
     ObjectState,
     OwnedObject,
     Progress,
     Readiness,
-    Standing,
     WantedObject,
 )
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan
 from failover.model.text import some
 
 
-def standing_of(wanted: WantedObject, state: ObjectState | None, owned: OwnedObject | None) -> Standing:
+def standing_of(wanted: WantedObject, state: ObjectState | None, owned: OwnedObject | None) -> ObjectStanding:
     """What one wanted object is. The UID decides what is ours; labels are only a hint."""
     if state is None:
-        return Standing.UNKNOWN if given(wanted, owned) else Standing.OWED
+        return ObjectStanding.UNKNOWN if given(wanted, owned) else ObjectStanding.OWED
     if wanted.traits.job is not None and (found := _of_job(wanted, state, owned)):
         return found[0]
     if not state.exists:
-        return Standing.REFUSED if state.refused else Standing.MISSING
+        return ObjectStanding.REFUSED if state.refused else ObjectStanding.MISSING
     if owned is None or owned.uid != state.uid:
         # Applications share namespaces: one that exists is used. Labels that it lacks need an adoption.
         is_used = wanted.ref.kind == "Namespace" and not state.differs
-        return Standing.SAME if is_used else Standing.NOT_OURS
+        return ObjectStanding.SAME if is_used else ObjectStanding.NOT_OURS
     if state.refused:
-        return Standing.REFUSED
+        return ObjectStanding.REFUSED
     if state.conflicts:
-        return Standing.CONFLICT
-    return Standing.DIFFERS if state.differs else Standing.SAME
+        return ObjectStanding.CONFLICT
+    return ObjectStanding.DIFFERS if state.differs else ObjectStanding.SAME
 
 
 def _of_job(
     wanted: WantedObject, state: ObjectState, owned: OwnedObject | None
-) -> tuple[Standing, str] | None:
+) -> tuple[ObjectStanding, str] | None:
     """Standing and detail of a Job that was created as the manifest is now; None for any other."""
     if owned is None or owned.digest != wanted.digest or (state.exists and state.uid != owned.uid):
         return None
     if state.exists:
         found = state.readiness or Readiness(progress=Progress.READY)
-        return (Standing.FAILED if found.progress is Progress.FAILED else Standing.SAME), found.detail
+        return (
+            ObjectStanding.FAILED if found.progress is Progress.FAILED else ObjectStanding.SAME
+        ), found.detail
     if owned.outcome is Progress.FAILED:
-        return Standing.FAILED, "it failed, and has cleaned itself up"
+        return ObjectStanding.FAILED, "it failed, and has cleaned itself up"
     if owned.outcome is Progress.UNKNOWN or (owned.outcome is None and wanted.traits.job is JobScope.ONCE):
-        return Standing.FAILED, "it is gone, and its outcome is unknown"
-    return Standing.SAME, ""
+        return ObjectStanding.FAILED, "it is gone, and its outcome is unknown"
+    return ObjectStanding.SAME, ""
 
 
 def given(wanted: WantedObject, owned: OwnedObject | None) -> bool:
@@ -84,7 +86,7 @@ def rows_of(
         elif (
             state is not None and state.created_for == application and (ours is None or ours.uid != state.uid)
         ):
-            standing, detail = Standing.DIFFERS, "it was created for this application, which adopts it"
+            standing, detail = ObjectStanding.DIFFERS, "it was created for this application, which adopts it"
         rows.append(
             ObjectRow(
                 cluster=seen.cluster,
@@ -97,7 +99,7 @@ def rows_of(
     left = sorted(owned.values(), key=lambda row: row.ref.rank)
     return (
         *rows,
-        *(ObjectRow(cluster=seen.cluster, object=row.ref, standing=Standing.EXTRA) for row in left),
+        *(ObjectRow(cluster=seen.cluster, object=row.ref, standing=ObjectStanding.EXTRA) for row in left),
     )
 
 
@@ -115,19 +117,19 @@ def _without_settled(part: ApplicationPlan) -> ApplicationPlan:
 
 
 def _is_settled(row: ObjectRow) -> bool:
-    return row.standing is Standing.SAME and not (row.applied or row.detail or row.object.workload)
+    return row.standing is ObjectStanding.SAME and not (row.applied or row.detail or row.object.workload)
 
 
-def _detail(application: ApplicationName, standing: Standing, state: ObjectState | None) -> str:
+def _detail(application: ApplicationName, standing: ObjectStanding, state: ObjectState | None) -> str:
     if state is None:
         return ""
-    if standing is Standing.REFUSED:
+    if standing is ObjectStanding.REFUSED:
         return state.refused
-    if standing is Standing.CONFLICT:
+    if standing is ObjectStanding.CONFLICT:
         return some(f"{item.field} belongs to {item.manager}" for item in state.conflicts)
-    if standing is Standing.NOT_OURS and state.ref.kind == "Namespace":
+    if standing is ObjectStanding.NOT_OURS and state.ref.kind == "Namespace":
         return f"it existed already; `failover deploy {application} --adopt` sets {some(state.differs or ())}"
-    if standing is Standing.NOT_OURS:
+    if standing is ObjectStanding.NOT_OURS:
         if state.application == application:
             why = "it has our label, and the journal does not know it, as if that was lost"
         else:

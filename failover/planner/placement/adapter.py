@@ -14,16 +14,16 @@ from failover.model.plan import Shed
 from failover.model.policy import Application, ClusterEntry, Mode, OnShortage, Workload
 from failover.model.resources import MEMORY, Resources, places_on, total
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import Loss as Lost
 from failover.planner.losses import (
+    Eligibility,
     PlacementRequest,
-    Targets,
     asked_by,
     candidates,
     demand_key,
     is_single_writer,
     request_of,
 )
+from failover.planner.losses import Loss as Lost
 from failover.planner.placement.engine import problem as joint
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import before_later_groups, is_complete, keeping, on_new_nodes
@@ -31,7 +31,7 @@ from failover.planner.placement.shared_room import limited, overfull
 from failover.planner.together.groups import group_by_workload, runs_in_each
 
 if TYPE_CHECKING:
-    from failover.planner.placement.engine.solution import Placement as Solution
+    from failover.planner.placement.engine.solution import ArraySolution
 
 GIB = 1 << 30
 ROUNDS_MAX = 3
@@ -53,7 +53,7 @@ class JointPlacement:
         default_factory=dict
     )
     findings: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    solution: "Solution | None" = None
+    solution: "ArraySolution | None" = None
     on_new_nodes: Mapping[str, Mapping[ClusterName, int]] = field(default_factory=dict)
     """Those of the added replicas that need nodes which do not exist yet."""
     spares_new_nodes: bool = False
@@ -61,7 +61,7 @@ class JointPlacement:
 
 
 def place_jointly(
-    fleet: FleetView, cases: Sequence[PlacementRequest], free: FreeCapacity, targets: Targets
+    fleet: FleetView, cases: Sequence[PlacementRequest], free: FreeCapacity, targets: Eligibility
 ) -> JointPlacement:
     """Place everything that the cases lost, by tier, under the capacity that they share."""
     lost = [case for case in cases if case.loss.replicas and case.candidates and not case.closed]
@@ -86,7 +86,7 @@ def _place(
     lost: Sequence[PlacementRequest],
     victims: Sequence[PlacementRequest],
     free: FreeCapacity,
-    targets: Targets,
+    targets: Eligibility,
 ) -> JointPlacement:
     solution = _solve_on_nodes(problem_of(fleet, [*lost, *victims], free, targets), lost, free)
     by_key = {case.key: case for case in (*lost, *victims)}
@@ -104,13 +104,15 @@ def _place(
     )
 
 
-def _solve(asked: joint.Problem) -> "Solution":
+def _solve(asked: joint.EngineProblem) -> "ArraySolution":
     from failover.planner.placement.engine.solve_cache import solve_again
 
     return solve_again(asked)
 
 
-def _solve_on_nodes(asked: joint.Problem, lost: Sequence[PlacementRequest], free: FreeCapacity) -> "Solution":
+def _solve_on_nodes(
+    asked: joint.EngineProblem, lost: Sequence[PlacementRequest], free: FreeCapacity
+) -> "ArraySolution":
     """The engine's answer, asked again with lower maximums while workloads share too little room."""
     solution = _solve(asked)
     for _ in range(ROUNDS_MAX):
@@ -130,19 +132,19 @@ def problem_of(
     fleet: FleetView,
     cases: Sequence[PlacementRequest],
     free: FreeCapacity,
-    targets: Targets,
+    targets: Eligibility,
     *,
     moves: int = 0,
     survey: bool = False,
-) -> joint.Problem:
+) -> joint.EngineProblem:
     """The engine's problem: a site for each cluster, a demand for each case.
 
     `moves`: running replicas that a rebalancing may move. `survey`: asked by the survivability check, before any
     disaster. Then `onShortage: hold` applies to the whole demand (a run applies the application's floor instead), and
     replicas in a cluster that no longer serves count as running, because no run has replaced them.
     """
-    room = Room(fleet, cases, free, moving=moves > 0)
-    return joint.Problem(
+    room = NodeRoom(fleet, cases, free, moving=moves > 0)
+    return joint.EngineProblem(
         sites=tuple(
             site_of(fleet, entry, free, targets, yields=moves > 0 or fleet.may_shed)
             for entry in fleet.policy.fleet.clusters
@@ -154,15 +156,15 @@ def problem_of(
 
 
 def site_of(
-    fleet: FleetView, entry: ClusterEntry, free: FreeCapacity, targets: Targets, *, yields: bool
-) -> joint.Site:
+    fleet: FleetView, entry: ClusterEntry, free: FreeCapacity, targets: Eligibility, *, yields: bool
+) -> joint.EngineSite:
     """A cluster with its free capacity, less what unfinished runs will use; closed if it is no eligible target.
 
     `yields`: replicas there may make room, so the size of its largest node is the limit, not what is free on it.
     """
     seen, refusal = fleet.inventories.get(entry.name), targets.get(entry.name)
     known = refusal is None and seen is not None
-    return joint.Site(
+    return joint.EngineSite(
         name=entry.name,
         domains={str(domain.kind): domain.name for domain in entry.domains()},
         free=free.total(entry.name).by_name() if known else None,
@@ -191,7 +193,7 @@ def _per_unit(resource: str, price: float) -> float:
     return price / 1000 if resource == "cpu" else price
 
 
-class Room:
+class NodeRoom:
     """Counts how many more replicas of a case fit in a cluster, node by node: the sum of free resources hides
     fragmentation.
 
@@ -247,7 +249,9 @@ def held_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *
     return state.wanted if counts and state is not None and cluster not in fleet.sources else 0
 
 
-def demand_of(fleet: FleetView, case: PlacementRequest, room: Room, *, survey: bool) -> joint.Demand:
+def demand_of(
+    fleet: FleetView, case: PlacementRequest, room: NodeRoom, *, survey: bool
+) -> joint.EngineDemand:
     """The workload as the engine's demand: what it keeps, what it wants in all, where it may go."""
     on_shortage = case.application.on_shortage
     if on_shortage is OnShortage.HOLD and (not survey or case.application.floor < 100):
@@ -286,7 +290,7 @@ def demand_of(fleet: FleetView, case: PlacementRequest, room: Room, *, survey: b
     seeks_one_cluster = case.single and not (case.bound and len(case.candidates) == 1)
     probed = bool(fleet.behind_probe) and any((name, workload.ref) in fleet.behind_probe for name in current)
     named = fleet.may_shed and bool(case.application.dns)  # a name must not lead to an empty cluster
-    return joint.Demand(
+    return joint.EngineDemand(
         key=case.key,
         tier=case.application.tier,
         replicas=sum(current.values()) + case.loss.replicas,
@@ -329,7 +333,7 @@ def rules_of(
     return joint.Rules(
         choices=choices,
         spread=tuple(
-            joint.Spread(
+            joint.EngineSpread(
                 kind=str(one.over),
                 at_least=one.at_least or None,
                 at_most_percent=one.at_most_percent,
@@ -337,7 +341,7 @@ def rules_of(
             )
             for one in workload.spread
         ),
-        strategy=joint.Strategy(workload.strategy),
+        strategy=joint.EngineStrategy(workload.strategy),
         standby=workload.standby,
         whole=single,
         on_shortage=on_shortage,
@@ -347,7 +351,9 @@ def rules_of(
 # -- who may make room -------------------------------------------------------------------------------------------------
 
 
-def _victims(fleet: FleetView, lost: Sequence[PlacementRequest], targets: Targets) -> list[PlacementRequest]:
+def _victims(
+    fleet: FleetView, lost: Sequence[PlacementRequest], targets: Eligibility
+) -> list[PlacementRequest]:
     """Workloads of later tiers that may have to give up replicas.
 
     None for a drain, which is planned and waits for room. Automation takes replicas only from applications in mode
@@ -399,7 +405,7 @@ def _may_shrink(fleet: FleetView, workload: Workload) -> bool:
 
 
 def _sheds(
-    fleet: FleetView, solution: "Solution", by_key: Mapping[str, PlacementRequest]
+    fleet: FleetView, solution: "ArraySolution", by_key: Mapping[str, PlacementRequest]
 ) -> dict[ApplicationName, tuple[Shed, ...]]:
     """Replicas that each workload gives up, by application that needs the room.
 
@@ -434,7 +440,7 @@ def _sheds(
 
 
 def _placed_elsewhere(
-    solution: "Solution",
+    solution: "ArraySolution",
     victims: Sequence[PlacementRequest],
     sheds: Mapping[ApplicationName, tuple[Shed, ...]],
 ) -> dict[ApplicationName, tuple[tuple[PlacementRequest, ClusterName, int], ...]]:
@@ -454,7 +460,7 @@ def _placed_elsewhere(
     return {name: tuple(rows) for name, rows in found.items()}
 
 
-def _findings(solution: "Solution") -> dict[str, tuple[str, ...]]:
+def _findings(solution: "ArraySolution") -> dict[str, tuple[str, ...]]:
     found: dict[str, list[str]] = {}
     for item in solution.findings:
         found.setdefault(item.subject, []).append(item.sentence)

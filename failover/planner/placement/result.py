@@ -11,7 +11,7 @@ from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.replicas import ReplicaMode
 from failover.planner.fleet_view import FleetView
 from failover.planner.floor import keeps_floor
-from failover.planner.losses import Loss, PlacementRequest, Targets
+from failover.planner.losses import Eligibility, Loss, PlacementRequest
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.service import Service
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
@@ -98,7 +98,7 @@ class Move:
         return not keeps_floor(ready=self.capacity, demand=self.demand, floor=floor)
 
 
-def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, targets: Targets) -> Move:
+def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, targets: Eligibility) -> Move:
     """The part of the joint placement that concerns one workload."""
     totals = placed.totals.get(case.key, {})
     additions = tuple(
@@ -240,7 +240,7 @@ def _placements(
     fleet: FleetView,
     case: PlacementRequest,
     placed: JointPlacement,
-    targets: Targets,
+    targets: Eligibility,
     given_up: dict[ClusterName, int],
 ) -> tuple[Placement, ...]:
     """One row for each cluster that has the object, sources included."""
@@ -286,7 +286,7 @@ def _why(
     state: WorkloadState,
     after: int,
     placed: JointPlacement,
-    targets: Targets,
+    targets: Eligibility,
 ) -> tuple[str, str, str]:
     """(sentence, the rule that bound it, what would change the answer)."""
     if rule.cluster in fleet.sources:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from failover.model.ids import ClusterName
 from failover.model.scheduling import ANYWHERE
 from failover.planner.losses import PlacementRequest, asked_by
-from failover.planner.placement.engine.problem import Choice, Problem
+from failover.planner.placement.engine.problem import Choice, EngineProblem
 from failover.planner.placement.free_capacity import FreeCapacity
 
 Fits = dict[tuple[str, str], int]
@@ -60,7 +60,7 @@ def _order(case: PlacementRequest) -> tuple[int, bool, str]:
     return case.application.tier, anywhere, case.key
 
 
-def limited(problem: Problem, fits: Fits) -> Problem:
+def limited(problem: EngineProblem, fits: Fits) -> EngineProblem:
     """The problem with these maximums."""
     keys = {key for key, _ in fits}
     return replace(

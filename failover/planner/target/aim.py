@@ -11,7 +11,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
 from failover.planner.harm import LEAST_READY
-from failover.planner.intended.names import Duties, Duty, Outlook, duties_of
+from failover.planner.intended.names import AfterPlan, Duties, Duty, duties_of
 from failover.planner.needs import clients_in, need_of
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.missing import move_stuck, place_missing
@@ -24,18 +24,18 @@ from failover.planner.together.groups import published_in
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Growth:
+class GrownTargets:
     """The targets with all additions, before any substitute goes. `refusal`: why the application cannot return."""
 
     targets: Targets
     refusal: Refusal | None = None
 
 
-def grown(fleet: FleetView, application: Application, room: Room) -> Growth:
+def grown(fleet: FleetView, application: Application, room: Room) -> GrownTargets:
     """Takes the room of the additions. Automation's end of a preparation adds nothing."""
     targets, kind = as_it_runs(fleet, application, homes_of(fleet)), fleet.request.run_kind
     if kind is RunKind.PREPARATION:
-        return Growth(targets=targets)
+        return GrownTargets(targets=targets)
     return_to_rest(fleet, application, targets, room)
     crowded = _room_refusal(fleet, application, targets, room)
     writers = bring_writers_home(fleet, application, targets)
@@ -44,10 +44,10 @@ def grown(fleet: FleetView, application: Application, room: Room) -> Growth:
         place_missing(fleet, application, targets, room)
         targets = move_stuck(fleet, application, targets, room)
     if any(one.others_away for one in targets.values()):
-        outlook = Outlook(replicas=replicas_after(fleet, targets), returning=homes_of(fleet))
+        outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=homes_of(fleet))
         reached = reached_by(fleet, application, duties_of(fleet, application, outlook))
         follow_clients(fleet, application, targets, reached, room)
-    return Growth(targets=targets, refusal=incomplete or writers or crowded)
+    return GrownTargets(targets=targets, refusal=incomplete or writers or crowded)
 
 
 def _room_refusal(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Refusal | None:
@@ -100,7 +100,7 @@ def _limited_by(fleet: FleetView, cluster: ClusterName, state: WorkloadState, re
 def shrunk(
     fleet: FleetView,
     application: Application,
-    growth: Growth,
+    growth: GrownTargets,
     reached: Collection[ClusterName],
     published: Collection[ClusterName] = (),
     making_room: Collection[ClusterName] = (),
@@ -129,7 +129,7 @@ def duties_after(
     fleet: FleetView, application: Application, targets: Targets, renewed: Collection[ClusterName] = ()
 ) -> Duties:
     """The duties of the clusters once they have these targets. None gets new clients with too few replicas for them."""
-    outlook = Outlook(replicas=replicas_after(fleet, targets), returning=homes_of(fleet), renewed=renewed)
+    outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=homes_of(fleet), renewed=renewed)
     duties = duties_of(fleet, application, outlook)
     duties = {**duties, **dict.fromkeys(too_small(fleet, application, targets, duties), Duty.EITHER)}
     return duties | dict.fromkeys(_crowded_out(fleet, application, targets, duties), Duty.CROWDED)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
-from failover.model.resting import FormerLimits, Place
+from failover.model.resting import FormerLimits, WorkloadAt
 from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import Builder, Resize, ids
@@ -13,7 +13,7 @@ from failover.planner.target.target import Target, Targets, homes_of, may_change
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change:
+class TargetChange:
     """One cluster that gets `after` replicas. `minimum`, `maximum`: its autoscaler's limits, None if unchanged."""
 
     cluster: ClusterName
@@ -32,7 +32,7 @@ class Change:
         return self.added < 0 or self.minimum is not None
 
 
-def changes_of(fleet: FleetView, target: Target) -> Iterator[Change]:
+def changes_of(fleet: FleetView, target: Target) -> Iterator[TargetChange]:
     """The clusters in which a number differs from the target. For an autoscaler the target is a minimum."""
     for cluster, goal in sorted(target.goal.items()):
         row = target.replicas.at(cluster)
@@ -47,39 +47,39 @@ def changes_of(fleet: FleetView, target: Target) -> Iterator[Change]:
         elif state.autoscaler is not None:
             yield from _of_autoscaler(fleet, target, cluster, state, state.autoscaler)
         elif goal != state.wanted:
-            yield Change(cluster=cluster, state=state, after=goal)
+            yield TargetChange(cluster=cluster, state=state, after=goal)
 
 
 def _held_until_served(
     fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
-) -> Change:
+) -> TargetChange:
     """Without clients the autoscaler would remove the replicas again. Its minimum holds them, and goes back afterwards."""
     row, goal = target.replicas.at(cluster), target.goal[cluster]
     former = _former_limits(fleet, cluster, state, autoscaler, row.limits)
     if goal > row.resting:
-        return Change(cluster=cluster, state=state, after=goal)
+        return TargetChange(cluster=cluster, state=state, after=goal)
     after, minimum = min(goal, autoscaler.max_replicas), former.minimum if former else autoscaler.min_replicas
     lowers = minimum < max(after, autoscaler.min_replicas)
     maximum = _maximum_after(autoscaler, former, minimum) if former else None
-    return Change(
+    return TargetChange(
         cluster=cluster, state=state, after=after, minimum=minimum if lowers else None, maximum=maximum
     )
 
 
 def _of_autoscaler(
     fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
-) -> Iterator[Change]:
+) -> Iterator[TargetChange]:
     row, goal = target.replicas.at(cluster), target.goal[cluster]
     former, minimum = _former_limits(fleet, cluster, state, autoscaler, row.limits), autoscaler.min_replicas
     if former is not None and may_change(fleet, cluster):
         minimum = former.minimum if goal <= row.resting else max(former.minimum, goal)
     if former is not None and minimum < autoscaler.min_replicas:
         maximum = _maximum_after(autoscaler, former, minimum)
-        yield Change(
+        yield TargetChange(
             cluster=cluster, state=state, after=min(goal, state.wanted), minimum=minimum, maximum=maximum
         )
     elif state.wanted and not goal:
-        yield Change(cluster=cluster, state=state, after=0)
+        yield TargetChange(cluster=cluster, state=state, after=0)
 
 
 def _former_limits(
@@ -112,14 +112,14 @@ def _maximum_after(autoscaler: Autoscaler, former: FormerLimits, minimum: int) -
     return found if found < autoscaler.max_replicas else None
 
 
-def replicas_after(fleet: FleetView, targets: Targets) -> dict[Place, int]:
+def replicas_after(fleet: FleetView, targets: Targets) -> dict[WorkloadAt, int]:
     """The replicas of each workload and cluster that change."""
     return {
         (one.cluster, ref): one.after for ref, target in targets.items() for one in changes_of(fleet, target)
     }
 
 
-def shrink_steps(build: Builder, change: Change, needs: tuple[StepId, ...], reason: str) -> list[Step]:
+def shrink_steps(build: Builder, change: TargetChange, needs: tuple[StepId, ...], reason: str) -> list[Step]:
     """An autoscaler gets its limits back and shrinks with the load. It never stops the last replica."""
     steps: list[Step] = []
     if change.minimum is not None and (autoscaler := change.state.autoscaler) is not None:

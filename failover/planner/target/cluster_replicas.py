@@ -13,11 +13,11 @@ from failover.model.replica_owner import Owner, SeenNumber, is_set_by_us, owner_
 from failover.model.resting import (
     OUTSIDE,
     FormerLimits,
-    Place,
     RestingRecord,
     RestingRecords,
     SpareReplicas,
     Spares,
+    WorkloadAt,
 )
 from failover.model.time import Now
 
@@ -206,7 +206,7 @@ def spare_replicas(
 
     `failing` clusters have them last: clients may have needed what ran there.
     """
-    found: dict[Place, SpareReplicas] = {}
+    found: dict[WorkloadAt, SpareReplicas] = {}
     for application in applications if moves.records else ():
         for workload in (one for one in application.workloads if one.ref in moves.records):
             rows = replicas_by_cluster(moves, application.name, workload, inventories, now)

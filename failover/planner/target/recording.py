@@ -14,7 +14,7 @@ from failover.planner.drained import drained_without
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.division import divided, filled, placement_digest
 from failover.planner.target.resting import (
-    Resting,
+    BaselineRows,
     WorkloadReplicas,
     divided_anew,
     has_unknown_total,
@@ -44,7 +44,7 @@ def resting_rows(
     return tuple(found)
 
 
-def _after(fleet: FleetView, application: Application, part: ApplicationPlan | None) -> Resting:
+def _after(fleet: FleetView, application: Application, part: ApplicationPlan | None) -> BaselineRows:
     found, kind = resting_of(fleet, application), fleet.request.run_kind
     if part is None or part.left_out is not None:
         return found
@@ -72,7 +72,9 @@ def _rebalanced(item: WorkloadReplicas, part: ApplicationPlan) -> WorkloadReplic
     return item.with_resting(after)
 
 
-def _deployed(fleet: FleetView, application: Application, resting: Resting, part: ApplicationPlan) -> Resting:
+def _deployed(
+    fleet: FleetView, application: Application, resting: BaselineRows, part: ApplicationPlan
+) -> BaselineRows:
     """In a quiet fleet the replicas rest where the deploy puts them. During a move they follow from the total and the placement.
 
     While the total stays the same, a workload that is not at rest keeps its record.

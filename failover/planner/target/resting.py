@@ -49,15 +49,15 @@ class WorkloadReplicas:
 
 
 _NONE = ClusterReplicas(resting=0, current=0)
-Resting = dict[WorkloadRef, WorkloadReplicas]
+BaselineRows = dict[WorkloadRef, WorkloadReplicas]
 
 
-def resting_of(fleet: FleetView, application: Application) -> Resting:
+def resting_of(fleet: FleetView, application: Application) -> BaselineRows:
     """Of each workload. Time windows make no difference."""
     return dict(fleet.once(_resting, application))
 
 
-def _resting(fleet: FleetView, application: Application) -> Resting:
+def _resting(fleet: FleetView, application: Application) -> BaselineRows:
     application = fleet.as_written(application)
     found = {one.ref: _recorded(fleet, application, one) for one in application.workloads}
     for item in found.values() if fleet.residents else ():
@@ -153,7 +153,7 @@ def _with_unread_sources(
 
 
 def _without_standbys(
-    fleet: FleetView, application: Application, item: WorkloadReplicas, others: Resting
+    fleet: FleetView, application: Application, item: WorkloadReplicas, others: BaselineRows
 ) -> WorkloadReplicas:
     """The replica that a webhook's server keeps in a standby cluster is not part of the total."""
     beside = (
@@ -209,8 +209,8 @@ def has_unknown_total(fleet: FleetView, item: WorkloadReplicas) -> bool:
 
 
 def divided_anew(
-    fleet: FleetView, application: Application, resting: Resting, totals: Mapping[WorkloadRef, int]
-) -> Resting:
+    fleet: FleetView, application: Application, resting: BaselineRows, totals: Mapping[WorkloadRef, int]
+) -> BaselineRows:
     """Divides these totals by the placement. Every cluster that gets a workload of a group gets all of it.
 
     A single writer stays where it rests, and with it the group that it binds. So does a number that a person has set.
@@ -230,8 +230,8 @@ def divided_anew(
 
 
 def _divided_together(
-    fleet: FleetView, group: Group, resting: Resting, totals: Mapping[WorkloadRef, int]
-) -> Resting:
+    fleet: FleetView, group: Group, resting: BaselineRows, totals: Mapping[WorkloadRef, int]
+) -> BaselineRows:
     items = {ref: resting[ref] for ref in group.least}
     homes = {name for one in group.writers for name, count in items[one.ref].resting.items() if count}
     serving = homes or set(group.preferred(group.clusters))
@@ -240,7 +240,7 @@ def _divided_together(
         serving |= {
             name for name, count in _divided(fleet, items[ref], totals[ref], {}).resting.items() if count
         }
-    found: Resting = {}
+    found: BaselineRows = {}
     for ref, item in items.items():
         least = dict.fromkeys(serving, group.least[ref])
         if ref in sized:

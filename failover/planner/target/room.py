@@ -9,7 +9,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.policy import Workload, WorkloadRef
 from failover.model.resources import Resources, places_on, total
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import Targets, asked_by
+from failover.planner.losses import Eligibility, asked_by
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.free_room import free_room
 from failover.planner.targets import target_refusals
@@ -38,7 +38,7 @@ class Room:
         return free_room(self._fleet, ())
 
     @cached_property
-    def refusals(self) -> Targets:
+    def refusals(self) -> Eligibility:
         """Why each cluster takes no replicas."""
         return target_refusals(self._fleet)
 

@@ -12,9 +12,9 @@ from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, WorkloadRef
 from failover.planner.fleet_view import FleetView
 from failover.planner.losses import (
+    Eligibility,
     Loss,
     PlacementRequest,
-    Targets,
     asked_by,
     candidates,
     may_move_writers,
@@ -35,7 +35,7 @@ OPENING_ROUNDS = 12
 
 
 def place_together(
-    fleet: FleetView, cases: Cases, free: FreeCapacity, targets: Targets
+    fleet: FleetView, cases: Cases, free: FreeCapacity, targets: Eligibility
 ) -> tuple[dict[ApplicationName, tuple[PlacementRequest, ...]], JointPlacement]:
     """The cases as they were finally asked, and their placement. A deploy passes only workloads that are to run."""
     deploys = fleet.request.run_kind is RunKind.DEPLOY
@@ -72,7 +72,7 @@ class _GroupPlan:
         group: Group,
         cases: Sequence[PlacementRequest],
         free: FreeCapacity,
-        targets: Targets,
+        targets: Eligibility,
     ) -> None:
         self._fleet, self._group = fleet, group
         self._deploys = fleet.request.run_kind is RunKind.DEPLOY
@@ -93,7 +93,7 @@ class _GroupPlan:
         self._unopened = self._openable(free, away)
         self._begin(away, free)
 
-    def _widened(self, case: PlacementRequest, targets: Targets) -> PlacementRequest:
+    def _widened(self, case: PlacementRequest, targets: Eligibility) -> PlacementRequest:
         """The case with its candidates, even if it lost nothing, and without the replicas beside a part that cannot start."""
         fleet = self._fleet
         if not case.loss.replicas:

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Workload, WorkloadRef
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import PlacementRequest, Targets, asked_by, candidates, is_single_writer
+from failover.planner.losses import Eligibility, PlacementRequest, asked_by, candidates, is_single_writer
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.together.groups import Group, Replicas, wanted
 
@@ -46,7 +46,7 @@ def is_movable(fleet: FleetView, workload: Workload) -> bool:
 
 
 def open_preferred(
-    fleet: FleetView, groups: Sequence[Group], free: FreeCapacity, targets: Targets, moves: int
+    fleet: FleetView, groups: Sequence[Group], free: FreeCapacity, targets: Eligibility, moves: int
 ) -> Opening:
     """Starts each group in the clusters that its placement prefers, as far as room and `moves` allow."""
     opening = Opening()

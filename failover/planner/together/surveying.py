@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import PlacementRequest, Targets, demand_key, placement_requests
+from failover.planner.losses import Eligibility, PlacementRequest, demand_key, placement_requests
 from failover.planner.placement.adapter import held_there, problem_of
 from failover.planner.placement.engine import problem as joint
 from failover.planner.placement.free_capacity import FreeCapacity
@@ -35,8 +35,8 @@ def survey(
     fleet: FleetView,
     cases: Mapping[str, PlacementRequest],
     free: FreeCapacity,
-    targets: Targets,
-    losses: Sequence[joint.Domain],
+    targets: Eligibility,
+    losses: Sequence[joint.SiteGroup],
 ) -> list[Surveyed]:
     """One result for each loss, in their order."""
     from failover.planner.placement.engine.survivability import survivability
@@ -79,7 +79,7 @@ def survey(
     return results
 
 
-def _harmless(domain: joint.Domain) -> joint.Survival:
+def _harmless(domain: joint.SiteGroup) -> joint.Survival:
     return joint.Survival(domain=domain, lost=0, replaced=0, unplaced=0, shed=0, tightest="", headroom=1.0)
 
 

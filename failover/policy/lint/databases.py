@@ -17,16 +17,16 @@ from failover.policy.lint.known_names import Known, placed_in, unknown
 from failover.policy.lint.paths import check_path
 from failover.policy.marked import Marked
 
-Path = tuple[str | int, ...]
-Fields = Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]]
+PolicyPath = tuple[str | int, ...]
+DriverFields = Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]]
 """By driver: the fields that it needs, and those that it may have besides."""
-OF_SPEC: Fields = {
+OF_SPEC: DriverFields = {
     "cloudnative-pg": ((), ()),
     "patroni": (("fence",), ("credentials_file", "ca_file")),
     "aurora-global": (("fence", "global_cluster"), ("credentials_file", "profile", "endpoint")),
     "manual": ((), ()),
 }
-OF_MEMBER: Fields = {
+OF_MEMBER: DriverFields = {
     "cloudnative-pg": (("namespace", "name"), ("host",)),
     "patroni": (("host",), ("namespace", "name", "port", "urls", "stateful_set", "api_port", "api_scheme")),
     "aurora-global": (("name", "region"), ("host",)),
@@ -70,7 +70,7 @@ def members_among_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterato
                     yield item.marked.problem(("spec", "members", number, "statefulSet"), sentence)
 
 
-def _fields(item: Parsed, path: Path, part: Document, table: Fields) -> Iterator[Problem]:
+def _fields(item: Parsed, path: PolicyPath, part: Document, table: DriverFields) -> Iterator[Problem]:
     driver = item.document.spec.driver
     needed, allowed = table[driver]
     for name in needed:
@@ -175,7 +175,7 @@ def _member(item: Parsed, number: int, known: Known, seen: dict[tuple[str, ...],
         yield from _patroni(item, path, one)
 
 
-def _patroni(item: Parsed, path: Path, one: MemberDocument) -> Iterator[Problem]:
+def _patroni(item: Parsed, path: PolicyPath, one: MemberDocument) -> Iterator[Problem]:
     if not one.urls and not one.stateful_set:
         yield item.marked.problem(path, "urls or statefulSet is missing: one of them leads to the REST API")
     if one.stateful_set and not one.namespace:
@@ -221,7 +221,7 @@ def _uses(
             )
 
 
-def _beside(item: Parsed, path: Path, spec: DatabaseSpec, known: Known) -> Iterator[Problem]:
+def _beside(item: Parsed, path: PolicyPath, spec: DatabaseSpec, known: Known) -> Iterator[Problem]:
     if known.fleet is None:
         return
     region_of, application = known.fleet.region_of, item.document.spec

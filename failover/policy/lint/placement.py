@@ -17,11 +17,11 @@ from failover.policy.lint.known_names import Known
 from failover.policy.placing import clusters_of, excluded, placed_of
 
 WAYS = ("cluster", "domain", "labels")
-Path = tuple[str | int, ...]
+PolicyPath = tuple[str | int, ...]
 
 
 def check_placement(
-    item: Parsed, path: Path, one: Any, known: Known, *, inherited: bool = False
+    item: Parsed, path: PolicyPath, one: Any, known: Known, *, inherited: bool = False
 ) -> Iterator[Problem]:
     """Every problem of one workload's placement. `inherited`: the entries are the application's, and are checked there."""
     if not inherited:
@@ -43,7 +43,7 @@ def check_placement(
         yield from _prices(item, path, one, placed, known.index)
 
 
-def _kind(item: Parsed, path: Path, one: Any) -> Iterator[Problem]:
+def _kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
     usual = DEFAULT_KINDS.get(one.kind)
     if usual is None and one.api_version is None:
         close = closest(one.kind, list(DEFAULT_KINDS))
@@ -62,7 +62,7 @@ def _kind(item: Parsed, path: Path, one: Any) -> Iterator[Problem]:
         )
 
 
-def _entries(item: Parsed, path: Path, one: Any, known: Known) -> Iterator[Problem]:
+def _entries(item: Parsed, path: PolicyPath, one: Any, known: Known) -> Iterator[Problem]:
     covered: set[ClusterName] = set(excluded(known.index, one)) if known.index else set()
     never = frozenset(covered)
     for at, rule in enumerate(one.placement):
@@ -107,7 +107,7 @@ def _covered(rule: Any, excluded_all: bool) -> str:
     return "matches no cluster that an earlier entry does not name already"
 
 
-def _single(item: Parsed, path: Path, one: Any, rules: tuple[PlacementRule, ...]) -> Iterator[Problem]:
+def _single(item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule, ...]) -> Iterator[Problem]:
     single = one.writers == "single" or (
         one.writers is None and one.kind == "StatefulSet" and one.replicas != "each"
     )
@@ -120,7 +120,7 @@ def _single(item: Parsed, path: Path, one: Any, rules: tuple[PlacementRule, ...]
         yield item.marked.problem((*path, field), "a single writer runs in one cluster only")
 
 
-def _requests(item: Parsed, path: Path, one: Any) -> Iterator[Problem]:
+def _requests(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
     if not one.requests:
         return
     if "pods" in one.requests:
@@ -131,7 +131,9 @@ def _requests(item: Parsed, path: Path, one: Any) -> Iterator[Problem]:
     yield from check_amounts(item, (*path, "requests"), one.requests, of_a_pod=True)
 
 
-def _spreads(item: Parsed, path: Path, one: Any, placed: Placed, index: FleetIndex) -> Iterator[Problem]:
+def _spreads(
+    item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: FleetIndex
+) -> Iterator[Problem]:
     """A spread that can never be satisfied is an error if it leaves replicas without a place, else a warning."""
     seen: set[str] = set()
     for at, spread in enumerate(one.spread):
@@ -155,7 +157,7 @@ def _spreads(item: Parsed, path: Path, one: Any, placed: Placed, index: FleetInd
             yield item.marked.problem((*here, "atMost"), sentence, warning=warning)
 
 
-def _prices(item: Parsed, path: Path, one: Any, placed: Placed, index: FleetIndex) -> Iterator[Problem]:
+def _prices(item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: FleetIndex) -> Iterator[Problem]:
     if one.strategy != "cost":
         return
     chosen = index.chosen(placed.clusters)

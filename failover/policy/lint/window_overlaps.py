@@ -20,11 +20,11 @@ DAYS_AROUND = 2
 MINUTES_A_DAY = 1440
 DAY_S = 86_400
 
-Found = tuple[Window, Window, datetime]
+Overlap = tuple[Window, Window, datetime]
 
 
 @lru_cache(maxsize=256)
-def overlap(windows: tuple[Window, ...]) -> Found | None:
+def overlap(windows: tuple[Window, ...]) -> Overlap | None:
     """The first two windows that hold at once, and when the later one begins: the same twice where one runs into itself.
 
     Raises CronError.
@@ -49,7 +49,7 @@ def overlap(windows: tuple[Window, ...]) -> Found | None:
     return None
 
 
-def _on_day(windows: Sequence[Window], due: Sequence[bytes], day: int, around: range) -> Found | None:
+def _on_day(windows: Sequence[Window], due: Sequence[bytes], day: int, around: range) -> Overlap | None:
     """The first window that a window beginning on this local day overlaps. `due`: the days of each."""
     rows = sorted(
         (start, number, at == day)

@@ -4,6 +4,6 @@ What is wrong with manifests is no error of the policy. No sentence and no event
 """
 
 from failover.policy.manifests.folder import files_below
-from failover.policy.manifests.in_force import Found, read_all
+from failover.policy.manifests.in_force import LoadedManifests, read_all
 
-__all__ = ["Found", "files_below", "read_all"]
+__all__ = ["LoadedManifests", "files_below", "read_all"]

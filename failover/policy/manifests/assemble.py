@@ -24,7 +24,7 @@ from failover.policy.manifests.folder import files_of, folder_of, wrong_folder
 from failover.policy.manifests.jobs import job_scopes
 from failover.policy.manifests.objects import BYTES_MAX, Read, body_of, own_scopes, read_object
 from failover.policy.manifests.overrides import PathNotFound, refused, set_value
-from failover.policy.manifests.reading import OBJECTS_MAX, Reading
+from failover.policy.manifests.reading import OBJECTS_MAX, FileObjects
 from failover.policy.manifests.rendered import read_rendered
 from failover.policy.manifests.replicas import autoscaled, replicas_of
 from failover.policy.manifests.sources import Render, marker_of
@@ -72,12 +72,12 @@ def assemble(item: Parsed, index: FleetIndex | None, root: Path, render: Render 
     return made if reading is None else _complete(made, index, reading)
 
 
-def assemble_objects(item: Parsed, index: FleetIndex | None, reading: Reading) -> Assembled:
+def assemble_objects(item: Parsed, index: FleetIndex | None, reading: FileObjects) -> Assembled:
     """As `assemble`, for objects that another machine has read."""
     return _complete(Assembled(item=item, clusters=_clusters(item, index)), index, reading)
 
 
-def _complete(made: Assembled, index: FleetIndex | None, reading: Reading) -> Assembled:
+def _complete(made: Assembled, index: FleetIndex | None, reading: FileObjects) -> Assembled:
     item = made.item
     made.note([*reading.problems, *reading.warnings])
     whole = _collect(made, reading)
@@ -116,7 +116,7 @@ def _clusters(item: Parsed, index: FleetIndex | None) -> tuple[ClusterName, ...]
     return tuple(entry.name for entry in index.chosen(chosen))
 
 
-def read_folder(made: Assembled, root: Path, render: Render | None) -> Reading | None:
+def read_folder(made: Assembled, root: Path, render: Render | None) -> FileObjects | None:
     """The objects of the folder as they are written or rendered; None where there are none to look at."""
     item, spec = made.item, made.item.document.spec
     if spec.namespace is not None and not namespaces.NAME.fullmatch(spec.namespace):
@@ -132,7 +132,7 @@ def read_folder(made: Assembled, root: Path, render: Render | None) -> Reading |
         made.problems.append(item.marked.problem(("spec", "values"), sentence, key=True))
     if marker is None:
         files, problems = files_of(item)
-        reading = Reading(problems=problems)
+        reading = FileObjects(problems=problems)
         for path in files:
             if not reading.is_full():
                 reading.file(path)
@@ -147,7 +147,7 @@ def read_folder(made: Assembled, root: Path, render: Render | None) -> Reading |
     return found
 
 
-def _collect(made: Assembled, reading: Reading) -> bool:
+def _collect(made: Assembled, reading: FileObjects) -> bool:
     """Take in every valid object once. Returns whether all of them could be read."""
     objects, warnings = without_server_fields(
         [one for one in reading.objects if not hooks.is_never_deployed(one)]

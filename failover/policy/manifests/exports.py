@@ -38,7 +38,7 @@ _MARKS = (
 _RECORDS = frozenset({"ControllerRevision", "Event", "Lease", "PodMetrics"})
 _IN_EVERY_NAMESPACE = frozenset({"kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"})
 
-Fields = dict[str, Any]
+ExportedFields = dict[str, Any]
 
 
 def without_server_fields(objects: Sequence[Written]) -> tuple[list[Written], list[Problem]]:
@@ -137,7 +137,7 @@ def _cleaned(written: Written, warnings: list[Problem]) -> Written:
     return replace(written, data=data)
 
 
-def _last_applied(data: Fields) -> Fields | None:
+def _last_applied(data: ExportedFields) -> ExportedFields | None:
     """The object as `kubectl apply` sent it; None if it was made otherwise."""
     try:
         found = json.loads(_part(data, "metadata", "annotations")[_LAST_APPLIED])
@@ -146,37 +146,37 @@ def _last_applied(data: Fields) -> Fields | None:
     return found if isinstance(found, dict) else None
 
 
-def _part(data: Any, *path: str) -> Fields:
+def _part(data: Any, *path: str) -> ExportedFields:
     """The mapping at a path; a new, empty one where there is none."""
     found = value_at(data, *path)
     return found if isinstance(found, dict) else {}
 
 
-def _entries(data: Any, *path: str) -> list[Fields]:
+def _entries(data: Any, *path: str) -> list[ExportedFields]:
     """The mappings of the list at a path."""
     found = _part(data, *path[:-1]).get(path[-1])
     return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
 
 
-def _drop(fields: Fields, *names: str) -> list[str]:
+def _drop(fields: ExportedFields, *names: str) -> list[str]:
     """Takes fields out, and returns the names of those that had a value."""
     return [name for name in names if fields.pop(name, None)]
 
 
-def _keep(fields: Fields, name: str, entries: list[Fields]) -> None:
+def _keep(fields: ExportedFields, name: str, entries: list[ExportedFields]) -> None:
     fields.pop(name, None)
     if entries:
         fields[name] = entries
 
 
-def _drop_marks(metadata: Fields, beginnings: tuple[str, ...]) -> None:
+def _drop_marks(metadata: ExportedFields, beginnings: tuple[str, ...]) -> None:
     for field in ("labels", "annotations"):
         held = _part(metadata, field)
         if _drop(held, *(key for key in held if key.startswith(beginnings))) and not held:
             del metadata[field]
 
 
-def _of_templates(data: Fields) -> None:
+def _of_templates(data: ExportedFields) -> None:
     job = _part(data, "spec", "jobTemplate")
     claims = _entries(data, "spec", "volumeClaimTemplates")
     for template in (_part(data, "spec", "template"), job, _part(job, "spec", "template"), *claims):
@@ -188,7 +188,7 @@ def _of_templates(data: Fields) -> None:
 # -- fields of single kinds. Each function yields the names of those that a person may miss ----------------------------------
 
 
-def _service(data: Fields, _: Fields | None) -> Iterator[str]:
+def _service(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
     spec = _part(data, "spec")
     _drop(spec, "clusterIPs")
     if spec.get("clusterIP") != "None":
@@ -201,21 +201,21 @@ def _service(data: Fields, _: Fields | None) -> Iterator[str]:
         yield from _drop(port, "nodePort")
 
 
-def _claim(data: Fields, applied: Fields | None) -> Iterator[str]:
+def _claim(data: ExportedFields, applied: ExportedFields | None) -> Iterator[str]:
     yield from _drop(_part(data, "spec"), "volumeName")
     yield from _admitted(data, applied, "storageClassName")
 
 
-def _admitted(data: Fields, applied: Fields | None, field: str) -> list[str]:
+def _admitted(data: ExportedFields, applied: ExportedFields | None, field: str) -> list[str]:
     """Drops a field that admission fills with the cluster's default, where the applied object shows that it did."""
     return _drop(_part(data, "spec"), field) if applied and field not in _part(applied, "spec") else []
 
 
-def _volume(data: Fields, _: Fields | None) -> None:
+def _volume(data: ExportedFields, _: ExportedFields | None) -> None:
     _drop(_part(data, "spec", "claimRef"), "uid", "resourceVersion")
 
 
-def _job(data: Fields, _: Fields | None) -> None:
+def _job(data: ExportedFields, _: ExportedFields | None) -> None:
     spec = _part(data, "spec")
     if not spec.get("manualSelector"):
         _drop(spec, "selector", "manualSelector")
@@ -223,7 +223,7 @@ def _job(data: Fields, _: Fields | None) -> None:
             _drop_marks(metadata, ("controller-uid", "job-name"))
 
 
-def _pod(data: Fields, _: Fields | None) -> Iterator[str]:
+def _pod(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
     spec = _part(data, "spec")
     _drop(spec, "priority", "preemptionPolicy", "ephemeralContainers")
     holders = [(spec, "volumes")]
@@ -238,7 +238,7 @@ def _pod(data: Fields, _: Fields | None) -> Iterator[str]:
     yield from _drop(spec, "nodeName")
 
 
-def _account(data: Fields, _: Fields | None) -> None:
+def _account(data: ExportedFields, _: ExportedFields | None) -> None:
     name = data["metadata"].get("name")
     made = (f"{name}-token-", f"{name}-dockercfg-")
     for field in ("secrets", "imagePullSecrets"):
@@ -247,23 +247,23 @@ def _account(data: Fields, _: Fields | None) -> None:
         )
 
 
-def _secret(data: Fields, _: Fields | None) -> None:
+def _secret(data: ExportedFields, _: ExportedFields | None) -> None:
     if data.get("type") == "kubernetes.io/service-account-token":
         _drop(data, "data")
 
 
-def _namespace(data: Fields, _: Fields | None) -> None:
+def _namespace(data: ExportedFields, _: ExportedFields | None) -> None:
     _drop(data, "spec")
 
 
-def _injected_bundles(data: Fields, _: Fields | None) -> None:
+def _injected_bundles(data: ExportedFields, _: ExportedFields | None) -> None:
     if any("/inject-" in key for key in _part(data, "metadata", "annotations")):
         for holder in (*_entries(data, "webhooks"), _part(data, "spec", "conversion", "webhook")):
             _drop(_part(holder, "clientConfig"), "caBundle")
         _drop(_part(data, "spec"), "caBundle")
 
 
-_BY_KIND: dict[str, Callable[[Fields, Fields | None], Iterator[str] | list[str] | None]] = {
+_BY_KIND: dict[str, Callable[[ExportedFields, ExportedFields | None], Iterator[str] | list[str] | None]] = {
     "APIService": _injected_bundles,
     "CustomResourceDefinition": _injected_bundles,
     "Ingress": lambda data, applied: _admitted(data, applied, "ingressClassName"),

@@ -22,7 +22,7 @@ Before = Mapping[ApplicationName, Manifests]
 
 
 @dataclass(slots=True)
-class Found:
+class LoadedManifests:
     """The manifests in force, what is wrong with the files of others, and the workloads of each application.
 
     Where nothing good is known, `workloads` holds those that could be read: they run, and a failover has to move them.
@@ -44,7 +44,7 @@ def read_all(
     *,
     root: Path,
     render: Render | None,
-) -> Found:
+) -> LoadedManifests:
     """Read every application's folder. `applications`: all of the policy. `before`: the last good manifests.
 
     `index`, `root`: see `assemble`.
@@ -57,7 +57,7 @@ def read_all(
         _refuse_listed(one, listed)
     _refuse_shared(read, kept)
     _share_namespaces(read, kept)
-    found = Found(
+    found = LoadedManifests(
         folders=tuple(
             dict.fromkeys([*map(folder_of, named), *(path for one in read for path in one.watched)])
         ),

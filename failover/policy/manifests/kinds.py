@@ -34,7 +34,7 @@ _NAMESPACED = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Kind:
+class KnownKind:
     """`api_version`: the one that current clusters serve."""
 
     api_version: str
@@ -51,7 +51,7 @@ def group_of(api_version: str) -> str:
 
 
 KINDS = {
-    name: Kind(api_version=api_version, namespaced=namespaced)
+    name: KnownKind(api_version=api_version, namespaced=namespaced)
     for table, namespaced in ((_CLUSTER_WIDE, False), (_NAMESPACED, True))
     for api_version, names in table.items()
     for name in names.split()

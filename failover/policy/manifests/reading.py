@@ -58,7 +58,7 @@ class Written:
 
 
 @dataclass(slots=True)
-class Reading:
+class FileObjects:
     """What some files hold, and what is wrong with them."""
 
     objects: list[Written] = field(default_factory=list)

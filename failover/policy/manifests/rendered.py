@@ -15,8 +15,8 @@ from failover.policy.manifests.charts import schema_from_elsewhere, values_files
 from failover.policy.manifests.complaints import fit_to_show
 from failover.policy.manifests.hooks import is_never_deployed
 from failover.policy.manifests.kustomizations import References
-from failover.policy.manifests.reading import Reading, Written
-from failover.policy.manifests.sources import Render, Rendered, RenderOrder, Sources, Tool
+from failover.policy.manifests.reading import FileObjects, Written
+from failover.policy.manifests.sources import Render, Rendered, RenderOrder, RenderTool, Sources
 from failover.policy.marked import Path_, dotted
 
 _SEPARATOR = re.compile(r"^---[ \t]*(?:#.*)?\r?$\n?", re.MULTILINE)
@@ -27,13 +27,13 @@ _SOURCE = re.compile(r"\A\s*# Source: [^/\n]+/(.+?)\r?$", re.MULTILINE)
 class Rendering:
     """`reading`: None where the renderer has put the folder off. `watched`: the paths whose change may give another result."""
 
-    reading: Reading | None
+    reading: FileObjects | None
     watched: tuple[Path, ...]
 
 
 def read_rendered(item: Parsed, marker: Path, root: Path, render: Render) -> Rendering:
     """`marker`: the folder's Chart.yaml or kustomization.yaml. `root`: the policy folder, resolved."""
-    folder, reading = marker.parent, Reading()
+    folder, reading = marker.parent, FileObjects()
     folders, missing = [folder], list[Path]()
     values: tuple[Path, ...] = ()
     if marker.name == CHART:
@@ -48,7 +48,7 @@ def read_rendered(item: Parsed, marker: Path, root: Path, render: Render) -> Ren
     sources = Sources(inputs, root)
     reading.problems += (_as_spelled(one, folders) for one in sources.problems)
     order = RenderOrder(
-        tool=Tool.KUSTOMIZE,
+        tool=RenderTool.KUSTOMIZE,
         folder=folder.resolve(),
         folders=inputs,
         values=tuple(os.path.relpath(path, folder.resolve()) for path in values),
@@ -73,7 +73,7 @@ def _as_spelled(problem: Problem, folders: list[Path]) -> Problem:
 
 
 def _of_chart(
-    item: Parsed, folder: Path, order: RenderOrder, sources: Sources, reading: Reading
+    item: Parsed, folder: Path, order: RenderOrder, sources: Sources, reading: FileObjects
 ) -> RenderOrder:
     remote = None if reading.problems else schema_from_elsewhere(sources.files)
     if remote is not None:
@@ -83,26 +83,26 @@ def _of_chart(
         )
     return replace(
         order,
-        tool=Tool.HELM,
+        tool=RenderTool.HELM,
         release=item.document.metadata.name,
         namespace=item.document.spec.namespace or "default",
         check_values=remote is None,
     )
 
 
-def _take(rendered: Rendered, marker: Path, sources: Sources, reading: Reading) -> None:
+def _take(rendered: Rendered, marker: Path, sources: Sources, reading: FileObjects) -> None:
     if rendered.failure:
         said = f": {fit_to_show(rendered.complaint, sources.files)}" if rendered.complaint.strip() else ""
         reading.problems.append(Problem(file=str(marker), sentence=f"{rendered.failure}{said}"))
         return
     _read_output(rendered.text, marker, reading)
     if rendered.again is not None and not reading.problems:
-        second = Reading()
+        second = FileObjects()
         _read_output(rendered.again, marker, second)
         reading.problems += second.problems or _unsteady(reading.objects, second.objects)
 
 
-def _read_output(text: str, marker: Path, reading: Reading) -> None:
+def _read_output(text: str, marker: Path, reading: FileObjects) -> None:
     """Helm names the template before each document; further documents of a file in `crds/` have no such line."""
     source = marker
     for document in _SEPARATOR.split(text):

@@ -16,7 +16,7 @@ BYTES_MAX = 256 * 1024 * 1024
 """Of a chart, or of a Kustomize folder with its bases."""
 
 
-class Tool(StrEnum):
+class RenderTool(StrEnum):
     """The program that renders a folder."""
 
     HELM = "helm"
@@ -31,7 +31,7 @@ class RenderOrder:
     `folder`; `check_values` is False where the chart's schema would be fetched.
     """
 
-    tool: Tool
+    tool: RenderTool
     folder: Path
     folders: tuple[Path, ...]
     digest: str

@@ -17,7 +17,7 @@ from failover.policy.teams.metadata import metadata_faults
 from failover.policy.teams.needs import needs_of
 from failover.policy.teams.overlay import Team
 
-Fault = tuple[Path_, str]
+Breach = tuple[Path_, str]
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?v[0-9][a-z0-9]*")
 _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9_.:]*")
 """Version and name become parts of the URL that the controller requests."""
@@ -56,7 +56,7 @@ class BoundaryCheck:
             if read := team.assembled.written.get(item.ref):  # all but the Namespace that `namespace` adds
                 yield from self._of_object(team, item, read.written)
 
-    def _of_fields(self, team: Team) -> Iterator[Fault]:
+    def _of_fields(self, team: Team) -> Iterator[Breach]:
         """Checks the values of allowed fields that name namespaces, hosts or clusters."""
         spec, boundary = team.merged.document.spec, team.boundary
         if spec.namespace not in boundary.namespaces:
@@ -86,7 +86,7 @@ class BoundaryCheck:
             for path, sentence in self._of_body(team, item, body):
                 yield team.merged.marked.problem(at or (), f"{dotted(path)} of {item.ref}: {sentence}")
 
-    def _of_identity(self, team: Team, item: Manifest) -> Iterator[Fault]:
+    def _of_identity(self, team: Team, item: Manifest) -> Iterator[Breach]:
         ref = item.ref
         if not _API_VERSION.fullmatch(item.api_version):
             yield ("apiVersion",), "is not an API version such as apps/v1"
@@ -102,7 +102,7 @@ class BoundaryCheck:
         elif others := self._owners.get(ref, set()) - {team.name}:
             yield ("metadata", "name"), f"belongs to the application {min(others)}"
 
-    def _of_body(self, team: Team, item: Manifest, body: str) -> Iterator[Fault]:
+    def _of_body(self, team: Team, item: Manifest, body: str) -> Iterator[Breach]:
         ref, data, boundary = item.ref, json.loads(body), team.boundary
         identity: dict[tuple[str, ...], Any] = {
             ("apiVersion",): item.api_version,
@@ -122,7 +122,7 @@ class BoundaryCheck:
                 yield path, sentence
         yield from self._of_targets(team, ref, data)
 
-    def _of_targets(self, team: Team, ref: ObjectRef, data: dict[str, Any]) -> Iterator[Fault]:
+    def _of_targets(self, team: Team, ref: ObjectRef, data: dict[str, Any]) -> Iterator[Breach]:
         """In a shared namespace, an autoscaler or a Rollout could name the workload of another application."""
         for field in ("scaleTargetRef", "workloadRef", "targetRef"):
             target = value_at(data, "spec", field)

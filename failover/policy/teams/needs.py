@@ -12,7 +12,7 @@ from failover.policy.marked import Path_, value_at
 from failover.policy.team_document import Permission
 from failover.policy.teams.push import walk
 
-Need = tuple[Path_, Permission]
+NeededPermission = tuple[Path_, Permission]
 
 # fmt: off
 _CONTAINERS = ("containers", "initContainers", "ephemeralContainers")
@@ -54,7 +54,7 @@ _DEFAULTS = {
 """Values that are harmless, although other values of the field are not."""
 
 
-def needs_of(ref: ObjectRef, data: dict[str, Any], namespaces: Collection[str]) -> Iterator[Need]:
+def needs_of(ref: ObjectRef, data: dict[str, Any], namespaces: Collection[str]) -> Iterator[NeededPermission]:
     """Finds pods and claims by their shape, so it also covers those inside a custom resource."""
     core_kind = "" if ref.group else ref.kind
     if core_kind in ("ConfigMap", "Secret"):
@@ -94,13 +94,15 @@ def _is_set(name: str, value: Any) -> bool:
     return bool(value) and value not in _DEFAULTS.get(name, ())
 
 
-def _besides(path: Path_, holder: Any, harmless: Collection[str], permission: Permission) -> Iterator[Need]:
+def _besides(
+    path: Path_, holder: Any, harmless: Collection[str], permission: Permission
+) -> Iterator[NeededPermission]:
     for name, value in holder.items() if isinstance(holder, dict) else ():
         if name not in harmless and _is_set(name, value):
             yield (*path, name), permission
 
 
-def _of_pod(path: Path_, pod: dict[str, Any]) -> Iterator[Need]:
+def _of_pod(path: Path_, pod: dict[str, Any]) -> Iterator[NeededPermission]:
     yield from _besides(path, pod, _POD, "host-access")
     yield from (((*path, name), "scheduling") for name in _SCHEDULING if _is_set(name, pod.get(name)))
     yield from _of_security((*path, "securityContext"), pod.get("securityContext"))
@@ -118,7 +120,7 @@ def _of_pod(path: Path_, pod: dict[str, Any]) -> Iterator[Need]:
                 yield (*at, *inner), "host-access"
 
 
-def _of_security(path: Path_, context: Any) -> Iterator[Need]:
+def _of_security(path: Path_, context: Any) -> Iterator[NeededPermission]:
     yield from _besides(path, context, _SECURITY, "privileged-pods")
     for at, capability in entries(path, context, "capabilities", "add"):
         if capability not in _CAPABILITIES:
@@ -131,7 +133,9 @@ def _of_security(path: Path_, context: Any) -> Iterator[Need]:
             yield (*path, profile, "type"), "privileged-pods"
 
 
-def _of_references(path: Path_, holder: dict[str, Any], namespaces: Collection[str]) -> Iterator[Need]:
+def _of_references(
+    path: Path_, holder: dict[str, Any], namespaces: Collection[str]
+) -> Iterator[NeededPermission]:
     """A route may name a Gateway elsewhere, because the Gateway's `allowedRoutes` decide whether it attaches."""
     own = (None, "", *namespaces)
     is_gateway = path[:2] == ("spec", "parentRefs") and holder.get("kind", "Gateway") == "Gateway"

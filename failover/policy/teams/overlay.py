@@ -16,7 +16,7 @@ from failover.policy.compile import Parsed, documents_of
 from failover.policy.documents import ApplicationDocument
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.manifests.assemble import Assembled, assemble_objects
-from failover.policy.manifests.reading import Reading, Written
+from failover.policy.manifests.reading import FileObjects, Written
 from failover.policy.marked import Marked, Path_, Source, dotted
 from failover.policy.parsing import parse
 from failover.policy.team_document import MANIFEST_FIELDS, TeamDocument
@@ -117,8 +117,8 @@ def _merged(team: Team) -> Team:
     return replace(team, merged=_valid(marked))
 
 
-def reading_of(push: TeamPush) -> Reading:
-    return Reading(
+def reading_of(push: TeamPush) -> FileObjects:
+    return FileObjects(
         objects=[
             _Pushed(
                 marked=Marked(source=Source(item.file)),

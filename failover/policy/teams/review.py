@@ -20,7 +20,7 @@ from failover.policy.teams.overlay import Team, document_of, reading_of
 from failover.policy.teams.push import PushedObject, TeamPush, walk
 from failover.policy.withheld import body_digest
 
-Load = Callable[[Bundle], LoadResult]
+LoadBundle = Callable[[Bundle], LoadResult]
 BYTES_MAX = 4 << 20
 """Of one push. The store keeps 21 of each application."""
 DEPTH_MAX = 100
@@ -55,7 +55,7 @@ def with_push(bundle: Bundle, push: TeamPush) -> Bundle:
     return replace(bundle, teams=tuple(pushes[name] for name in sorted(pushes)))
 
 
-def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: Load) -> Accepted:
+def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: LoadBundle) -> Accepted:
     """Checks a push that still has the values of its Secrets. `key` makes their digests. Raises PolicyError, Refused."""
     _require_sound(sent)
     own = document_of(sent)
@@ -75,7 +75,9 @@ def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: Load
     )
 
 
-def accept_again(bundle: Bundle, push: TeamPush, *, load: Load, found: Iterable[Problem] = ()) -> Accepted:
+def accept_again(
+    bundle: Bundle, push: TeamPush, *, load: LoadBundle, found: Iterable[Problem] = ()
+) -> Accepted:
     """Checks a push against today's boundary, as a rollback needs. Raises PolicyError, Refused."""
     result = load(with_push(bundle, push))
     team = team_named(result, push.application)
@@ -148,7 +150,7 @@ def _outline(secret: Written, name: tuple[str, str], digest: str) -> str:
     )
 
 
-def undone_pushes(before: LoadResult | None, bundle: Bundle, load: Load) -> dict[str, tuple[str, ...]]:
+def undone_pushes(before: LoadResult | None, bundle: Bundle, load: LoadBundle) -> dict[str, tuple[str, ...]]:
     """Returns the teams' pushes in `bundle` that its platform files do not keep, each with the reasons.
 
     Only new problems count, so stricter rules in a later release block no push of the platform.

@@ -21,7 +21,7 @@ from failover.store.address import EtcdAddress, note_address
 from failover.store.errors import NoStore
 from failover.store.etcd.client import Client
 from failover.store.etcd.copying import from_etcd, leader_value, upload
-from failover.store.etcd.follower import Seen
+from failover.store.etcd.follower import SeenLeader
 from failover.store.etcd.keyspace import Keyspace, head_in
 from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.moving import PUT_DOCUMENT, become_copy
@@ -37,12 +37,12 @@ Merge = Callable[[str, str, str], str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Found:
+class PrefixState:
     """The prefix, as an attach may replace it. `has_more`: its journal has entries that the detached store lacks."""
 
     install: bytes
     copying: bytes
-    seen: Seen
+    seen: SeenLeader
     has_more: bool
 
 
@@ -51,7 +51,7 @@ class Attachment:
 
     def __init__(self, state: Path, address: EtcdAddress, clock: Clock, merges: dict[str, Merge]) -> None:
         self._state, self._address, self._clock, self._merges = state, address, clock, merges
-        self._seen = Seen(b"", b"", 0.0, 0.0)
+        self._seen = SeenLeader(b"", b"", 0.0, 0.0)
         self.store, self.failure, self.wanted = str(address), "", False
 
     async def check(self) -> bool:
@@ -76,7 +76,7 @@ class Attachment:
         except (FailoverError, NoStore, OSError) as error:
             self.failure = str(error)
 
-    async def _look(self, keys: Keyspace) -> Found:
+    async def _look(self, keys: Keyspace) -> PrefixState:
         try:
             beats = await self._sees_beats(keys)
             install, copying, last = await keys.read(keys.install, keys.copying, keys.head)
@@ -91,7 +91,7 @@ class Attachment:
         if refusals := list(self._refusals(ours, theirs, lease["epoch"] if lease else 0, beats=beats)):
             raise Refused(refusals)
         has_more = bool(sequence) and not copying and known != [digest]
-        return Found(install=install, copying=copying, seen=self._seen, has_more=has_more)
+        return PrefixState(install=install, copying=copying, seen=self._seen, has_more=has_more)
 
     async def _sees_beats(self, keys: Keyspace) -> bool:
         """Whether a controller leads there. As for a standby, only a whole lease of silence shows that none does."""
@@ -99,7 +99,7 @@ class Attachment:
             leader, beat = await keys.read(keys.leader, keys.beat)
             now, changed = self._clock.now(), (leader, beat) != (self._seen.leader, self._seen.beat)
             if changed:
-                self._seen = Seen(leader, beat, now.mono, now.wall.timestamp())
+                self._seen = SeenLeader(leader, beat, now.mono, now.wall.timestamp())
             if self._seen.holder["released"] or self._seen.lease_left_s(now) <= 0:
                 break
             if changed and turn:
@@ -128,7 +128,7 @@ class Attachment:
                 evidence=(f"etcd has epoch {row['epoch']}", f"this store has epoch {epoch}"),
             )
 
-    async def _replace(self, keys: Keyspace, found: Found) -> None:
+    async def _replace(self, keys: Keyspace, found: PrefixState) -> None:
         state = self._state
         if found.has_more:
             names = (state / f"{BACKUP_NAME}.{number}" for number in count(1))
@@ -151,7 +151,7 @@ class Attachment:
         note_address(state, self._address)
         become_copy(state, epoch, mark.decode())
 
-    async def _claim(self, keys: Keyspace, found: Found, install_id: str, epoch: int) -> bytes:
+    async def _claim(self, keys: Keyspace, found: PrefixState, install_id: str, epoch: int) -> bytes:
         """Returns the new value of `copying`. Notes are guarded by the first version of `install`, so it is never written again."""
         mark = f"{install_id} {secrets.token_hex(8)} attach".encode()
         operations = [put(keys.copying, mark), put(keys.leader, leader_value(epoch))]

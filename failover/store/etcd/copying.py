@@ -13,7 +13,7 @@ from failover.model.ports import Clock
 from failover.store.address import EtcdAddress
 from failover.store.backends import backend_of
 from failover.store.etcd.client import Client
-from failover.store.etcd.follower import Follower
+from failover.store.etcd.follower import EtcdFollower
 from failover.store.etcd.keyspace import Keyspace, head_in, head_value, numbered
 from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.local_copy import LocalCopy
@@ -182,7 +182,7 @@ async def _download(keys: Keyspace, copy: LocalCopy, clock: Clock, target: Path)
             database.execute("UPDATE leadership SET released = 1")
 
     try:
-        await Follower(keys, copy, clock).sync()
+        await EtcdFollower(keys, copy, clock).sync()
         await copy.run(make_store)
         _, sequence, digest = await copy.standing()
     finally:

@@ -26,7 +26,7 @@ RESTORED = (
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class SeenLeader:
     """The values of `leader` and `beat`, and since when this process has seen them: by its monotonic clock, and its wall clock."""
 
     leader: bytes
@@ -50,7 +50,7 @@ class Seen:
         return self.mono + self.lease_s - now.mono
 
 
-class Follower:
+class EtcdFollower:
     """`trouble`: why the last attempt failed. `left`: why it follows no more.
 
     `replaced`: an attach has put another store into the prefix, so this copy never follows again.
@@ -59,7 +59,7 @@ class Follower:
     def __init__(self, keys: Keyspace, copy: LocalCopy, clock: Clock) -> None:
         self._keys, self._copy, self._clock = keys, copy, clock
         self._lock = asyncio.Lock()
-        self.seen = Seen(b"", b"", 0.0, 0.0)
+        self.seen = SeenLeader(b"", b"", 0.0, 0.0)
         self.revision, self.trouble, self.left = 0, "", ""
         self.replaced = False
 
@@ -170,7 +170,7 @@ class Follower:
         """To be called after the answer that had these values."""
         if (leader, beat) != (self.seen.leader, self.seen.beat):
             now = self._clock.now()
-            self.seen = Seen(leader, beat, now.mono, now.wall.timestamp())
+            self.seen = SeenLeader(leader, beat, now.mono, now.wall.timestamp())
 
     async def note_lease(self) -> None:
         """Tells readers of the copy who leads, and that the copy is current."""

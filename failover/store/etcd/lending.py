@@ -11,7 +11,7 @@ from failover.model.errors import StoreUnavailable
 from failover.store.etcd.keyspace import READING_S, Keyspace, numbered
 from failover.store.etcd.messages import delete, end_of, get, holds, put
 from failover.store.local_copy import LocalCopy
-from failover.store.segments import Segment, next_segment, segment_in, text_of_segment, unpacked
+from failover.store.segments import SealedSegment, next_segment, segment_in, text_of_segment, unpacked
 
 LOOK_EVERY_S, ASK_EVERY_S, PATIENCE_S = 0.05, 1.0, 15.0
 ASKED = b"?"
@@ -33,7 +33,7 @@ async def borrow(keys: Keyspace, copy: LocalCopy, until: int) -> None:
             pass
 
 
-async def _await_segment(keys: Keyspace, head: int, until: int) -> tuple[Segment, bool]:
+async def _await_segment(keys: Keyspace, head: int, until: int) -> tuple[SealedSegment, bool]:
     """The segment with the entry after `head`, and whether it had to be asked for."""
     loop, wanted = asyncio.get_running_loop(), numbered(keys.wanted, head)
     began, asked_at = loop.time(), None

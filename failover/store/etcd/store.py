@@ -23,7 +23,7 @@ from failover.model.store_member import StoreMember
 from failover.model.store_space import Space
 from failover.store.address import EtcdAddress
 from failover.store.etcd.client import PATIENCE_S, Client
-from failover.store.etcd.follower import Follower, Seen
+from failover.store.etcd.follower import EtcdFollower, SeenLeader
 from failover.store.etcd.keyspace import Keyspace, head_in, head_value
 from failover.store.etcd.lending import lend
 from failover.store.etcd.messages import end_of, get, has_version, holds, put, values_in
@@ -38,7 +38,7 @@ from failover.supervision import cancel_and_wait, start_task
 
 FOLLOW_EVERY_S, COMPACT_EVERY_S = 0.25, 60.0
 LEND_EVERY_S, LENDING_EVERY_S, ALARM_EVERY_S = 1.0, 0.05, 10.0
-Written = tuple[JournalEntry, ...]
+Appended = tuple[JournalEntry, ...]
 
 
 @dataclass(slots=True, kw_only=True)
@@ -51,7 +51,7 @@ class Term:
     head: bytes
     expires_mono: float
     over: str = ""
-    waiting: list[tuple[Sequence[tuple[str, Entry]], datetime, asyncio.Future[Written]]] = field(
+    waiting: list[tuple[Sequence[tuple[str, Entry]], datetime, asyncio.Future[Appended]]] = field(
         default_factory=list
     )
     writer: asyncio.Task[None] | None = None
@@ -64,7 +64,7 @@ class EtcdStore:
     def __init__(self, client: Client, copy: LocalCopy, clock: Clock) -> None:
         self._clock, self._client, self._copy = clock, client, copy
         self._keys = Keyspace(self._client)
-        self._follower = Follower(self._keys, self._copy, clock)
+        self._follower = EtcdFollower(self._keys, self._copy, clock)
         self._term: Term | None = None
         self._genesis, self._follows = "", False
 
@@ -93,7 +93,7 @@ class EtcdStore:
     async def get(self, key: str) -> tuple[int, str] | None:
         return await self._copy.get(key)
 
-    async def entries(self, *, after: int = 0, run: str | None = None, limit: int = ALL) -> Written:
+    async def entries(self, *, after: int = 0, run: str | None = None, limit: int = ALL) -> Appended:
         return await self._copy.run(
             lambda database: tuple(map(entry_of, select_lines(database, after, run, limit)))
         )
@@ -181,12 +181,12 @@ class EtcdStore:
         await self._copy.put_documents([(key, expected_version + 1, value)], only_newer=False)
         return expected_version + 1
 
-    async def append_batch(self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]) -> Written:
+    async def append_batch(self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]) -> Appended:
         """Appends that wait share the next transaction. One that fails ends the term: nobody may act on a journal whose end is unknown."""
         term = self._acting(epoch)
         if not entries:
             return ()
-        done: asyncio.Future[Written] = asyncio.get_running_loop().create_future()
+        done: asyncio.Future[Appended] = asyncio.get_running_loop().create_future()
         term.waiting.append((entries, self._clock.now().wall, done))
         if term.writer is None or term.writer.done():
             term.writer = start_task(lambda: self._write_waiting(term))
@@ -196,7 +196,7 @@ class EtcdStore:
         while term.waiting:
             batch, term.waiting = [one for one in term.waiting if not one[2].done()], []
             failure: StoreError | None = StoreUnavailable("the journal's writer has stopped")
-            results: list[Written] = []
+            results: list[Appended] = []
             try:
                 lines: list[Line] = []
                 for entries, at, _ in batch:
@@ -252,7 +252,7 @@ class EtcdStore:
         """Ends the term after a guard has failed, and returns why."""
         if term is None:
             return f"{_acting_in(leader)} acts now"
-        restored = leader == term.leader or Seen(leader, b"", 0, 0).holder["epoch"] < term.epoch
+        restored = leader == term.leader or SeenLeader(leader, b"", 0, 0).holder["epoch"] < term.epoch
         term.over = f"epoch {term.epoch} has ended: {'etcd went back to an earlier state' if restored else f'{_acting_in(leader)} took over'}"
         return term.over
 
@@ -297,7 +297,7 @@ class EtcdStore:
         )
         if not outcome.succeeded and (other := values_in(outcome)[0]) != leader:
             raise NotLeader(
-                f"{_acting_in(other)} is the leader", holder=Seen(other, b"", 0, 0).holder["holder"]
+                f"{_acting_in(other)} is the leader", holder=SeenLeader(other, b"", 0, 0).holder["holder"]
             )
         term = self._term = Term(
             epoch=epoch,
@@ -422,5 +422,5 @@ def _new_beat(seconds: float) -> bytes:
 
 
 def _acting_in(leader: bytes) -> str:
-    row = Seen(leader, b"", 0, 0).holder
+    row = SeenLeader(leader, b"", 0, 0).holder
     return "nobody" if row["released"] else f"{row['holder']} with epoch {row['epoch']}"

@@ -11,8 +11,8 @@ import time
 from dataclasses import replace
 
 from failover.model.policy import OnShortage
-from failover.planner.placement.engine.problem import Problem
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.problem import EngineProblem
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import Engine, solve
 from failover.planner.placement.engine.survivability import lose_domain, survivability
 from tests.benchmarks.planner.fleet import BIG, domains_of, make_fleet
@@ -60,7 +60,7 @@ def main(load: float, all_domains: bool) -> dict[str, object]:
     return result
 
 
-def as_running(problem: Problem, plan: Placement) -> Problem:
+def as_running(problem: EngineProblem, plan: ArraySolution) -> EngineProblem:
     """The same fleet once the plan runs: what it placed is current, and no longer free. Everything may shed."""
     prepared, state = plan.prepared, plan.state
     sites = []

@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from failover.planner.placement.engine.problem import Strategy
+from failover.planner.placement.engine.problem import EngineStrategy
 from tests.benchmarks.figures import Figure
 from tests.benchmarks.planner import growth, small
 
@@ -62,7 +62,7 @@ def cost() -> list[Figure]:
             raise RuntimeError(
                 f"fleet {seed} places {placed.sum()}, the stored cost is for {count:.0f}: regenerate"
             )
-        _, balanced, _ = small.cost_of_plan(int(seed), Strategy.BALANCE)
+        _, balanced, _ = small.cost_of_plan(int(seed), EngineStrategy.BALANCE)
         more_unplaced += max(0, int(balanced.sum() - placed.sum()))
         ours, least = ours + paid, least + bound
         worst = max(worst, paid / bound - 1)

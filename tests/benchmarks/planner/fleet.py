@@ -11,13 +11,13 @@ import numpy as np
 
 from failover.planner.placement.engine.problem import (
     Choice,
-    Demand,
-    Domain,
-    Problem,
+    EngineDemand,
+    EngineProblem,
+    EngineSite,
+    EngineSpread,
+    EngineStrategy,
     Rules,
-    Site,
-    Spread,
-    Strategy,
+    SiteGroup,
 )
 
 GIB = 2**30
@@ -43,27 +43,29 @@ class Shape:
     providers: int
     load: float
     replicas: tuple[int, int] = (2, 60)
-    strategy: Strategy = Strategy.BALANCE
+    strategy: EngineStrategy = EngineStrategy.BALANCE
 
 
-def make_fleet(shape: Shape) -> Problem:
+def make_fleet(shape: Shape) -> EngineProblem:
     """The fleet of this shape; the same for the same shape."""
     random = np.random.default_rng(shape.seed)
     of_region = _regions_of_clusters(random, shape)
     size = random.lognormal(0.0, 0.6, shape.clusters)
     demands = _workloads(random, shape, of_region, size)
     sites = _sites(random, shape, of_region, size, demands)
-    return Problem(sites=sites, demands=demands)
+    return EngineProblem(sites=sites, demands=demands)
 
 
-def domains_of(problem: Problem, *kinds: str) -> list[Domain]:
+def domains_of(problem: EngineProblem, *kinds: str) -> list[SiteGroup]:
     """The domains of these kinds, `cluster` among them, by kind and name."""
     found: dict[tuple[str, str], list[str]] = {}
     for site in problem.sites:
         for kind in kinds:
             name = site.name if kind == "cluster" else site.domains[kind]
             found.setdefault((kind, name), []).append(site.name)
-    return [Domain(kind=kind, name=name, sites=tuple(names)) for (kind, name), names in sorted(found.items())]
+    return [
+        SiteGroup(kind=kind, name=name, sites=tuple(names)) for (kind, name), names in sorted(found.items())
+    ]
 
 
 def _regions_of_clusters(random: np.random.Generator, shape: Shape) -> np.ndarray:
@@ -75,7 +77,7 @@ def _regions_of_clusters(random: np.random.Generator, shape: Shape) -> np.ndarra
 
 def _workloads(
     random: np.random.Generator, shape: Shape, of_region: np.ndarray, size: np.ndarray
-) -> tuple[Demand, ...]:
+) -> tuple[EngineDemand, ...]:
     names = [f"c{index:04d}" for index in range(shape.clusters)]
     members = [
         tuple(names[at] for at in np.flatnonzero(of_region == region)) for region in range(shape.regions)
@@ -105,7 +107,7 @@ def _workloads(
         else:
             rules = _harder_rules(random, shape, members, picked, weights, int(replicas[index]))
         demands.append(
-            Demand(
+            EngineDemand(
                 key=f"w{index:06d}",
                 tier=int(tiers[index]),
                 replicas=int(replicas[index]),
@@ -143,7 +145,7 @@ def _harder_rules(
     elif kind == 3:
         groups = list(range(len(picked)))
     else:
-        spread = (Spread(kind="region", at_least=min(2, len(picked)), at_most_percent=60.0),)
+        spread = (EngineSpread(kind="region", at_least=min(2, len(picked)), at_most_percent=60.0),)
     return Rules(
         choices=tuple(
             Choice(sites=names, weight=weight, minimum=minimum, maximum=maximum, group=group)
@@ -159,8 +161,8 @@ def _sites(
     shape: Shape,
     of_region: np.ndarray,
     size: np.ndarray,
-    demands: tuple[Demand, ...],
-) -> tuple[Site, ...]:
+    demands: tuple[EngineDemand, ...],
+) -> tuple[EngineSite, ...]:
     """Clusters of the given relative sizes, each of nodes of one kind, scaled to the load."""
     asked = {
         name: sum(demand.replicas * demand.request[name] for demand in demands)
@@ -186,7 +188,7 @@ def _sites(
         }
         region = int(of_region[index])
         sites.append(
-            Site(
+            EngineSite(
                 name=f"c{index:04d}",
                 domains={"provider": f"p{region % shape.providers:02d}", "region": f"r{region:02d}"},
                 capacity=capacity,
@@ -198,7 +200,7 @@ def _sites(
 
 
 def small_shape(
-    seed: int, load: tuple[float, float] = (0.9, 1.0), strategy: Strategy = Strategy.BALANCE
+    seed: int, load: tuple[float, float] = (0.9, 1.0), strategy: EngineStrategy = EngineStrategy.BALANCE
 ) -> Shape:
     """One of the random small fleets: 20 to 400 workloads, 3 to 40 clusters, in regions of two to six clusters."""
     random = np.random.default_rng(70_000 + seed)

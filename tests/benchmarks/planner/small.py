@@ -7,7 +7,14 @@ from pathlib import Path
 
 import numpy as np
 
-from failover.planner.placement.engine.problem import Choice, Demand, Problem, Rules, Site, Strategy
+from failover.planner.placement.engine.problem import (
+    Choice,
+    EngineDemand,
+    EngineProblem,
+    EngineSite,
+    EngineStrategy,
+    Rules,
+)
 from failover.planner.placement.engine.solve import Engine
 from tests.benchmarks.planner.fleet import make_fleet, small_shape
 
@@ -35,7 +42,9 @@ def placed_against(bounds: dict[str, list[float]], seeds: Iterable[str]) -> tupl
     return placed, bound, ratios
 
 
-def cost_of_plan(seed: int, strategy: Strategy = Strategy.COST) -> tuple[Engine, np.ndarray, float]:
+def cost_of_plan(
+    seed: int, strategy: EngineStrategy = EngineStrategy.COST
+) -> tuple[Engine, np.ndarray, float]:
     """(engine, what each row holds [P], cost an hour) of one fleet at up to 90 % load."""
     engine = Engine.of(make_fleet(small_shape(seed, COST_LOADS, strategy)))
     prepared, state = engine.prepared, engine.solve().state
@@ -53,11 +62,13 @@ def worst_weight_class(workloads: int = 20_000, clusters: int = 60) -> float:
     rules = Rules(choices=choices)
     random = np.random.default_rng(3)
     demands = tuple(
-        Demand(key=f"w{index}", tier=1, replicas=int(number), request={"cpu": 1, "pods": 1}, rules=rules)
+        EngineDemand(
+            key=f"w{index}", tier=1, replicas=int(number), request={"cpu": 1, "pods": 1}, rules=rules
+        )
         for index, number in enumerate(random.integers(2, 7, workloads))
     )
-    sites = tuple(Site(name=name, free={"cpu": 10**9, "pods": 10**9}) for name in names)
-    state = Engine.of(Problem(sites=sites, demands=demands)).solve().state
+    sites = tuple(EngineSite(name=name, free={"cpu": 10**9, "pods": 10**9}) for name in names)
+    state = Engine.of(EngineProblem(sites=sites, demands=demands)).solve().state
     prepared = state.prepared
     held = np.bincount(prepared.weight.astype(int), weights=state.held, minlength=11)[list(weights)]
     share = np.array(weights) * (clusters // len(weights))

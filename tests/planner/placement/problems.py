@@ -8,22 +8,22 @@ from hypothesis import strategies as st
 from failover.model.policy import OnShortage
 from failover.planner.placement.engine.problem import (
     Choice,
-    Demand,
-    Problem,
+    EngineDemand,
+    EngineProblem,
+    EngineSite,
+    EngineSpread,
+    EngineStrategy,
     Rules,
-    Site,
-    Spread,
-    Strategy,
     Unsatisfiable,
 )
 
 REGIONS = {"a1": "a", "a2": "a", "b1": "b", "b2": "b", "c1": "c"}
 # Hypothesis checks a strategy whenever it is built, which takes longer than to draw from it.
 MAXIMUMS = st.one_of(st.none(), st.integers(2, 6))
-STRATEGIES, SHORTAGES = st.sampled_from(Strategy), st.sampled_from(OnShortage)
+STRATEGIES, SHORTAGES = st.sampled_from(EngineStrategy), st.sampled_from(OnShortage)
 SPREADS = st.lists(
     st.builds(
-        Spread,
+        EngineSpread,
         kind=st.sampled_from(["region", "cluster"]),
         at_least=st.one_of(st.none(), st.integers(1, 3)),
         at_most_percent=st.one_of(st.none(), st.sampled_from([34.0, 50.0, 60.0])),
@@ -33,16 +33,18 @@ SPREADS = st.lists(
 )
 
 
-def site(name: str, cpu: int | None = 100, **more: Any) -> Site:
+def site(name: str, cpu: int | None = 100, **more: Any) -> EngineSite:
     """A cluster of region `name[0]` with room for `cpu` and plenty of pods; None: nothing is known of it."""
     free = None if cpu is None else {"cpu": cpu, "pods": 1000}
-    return Site(name=name, domains={"region": name[0]}, free=free, **more)
+    return EngineSite(name=name, domains={"region": name[0]}, free=free, **more)
 
 
-def demand(key: str, replicas: int, *choices: Choice, tier: int = 1, cpu: int = 1, **more: Any) -> Demand:
+def demand(
+    key: str, replicas: int, *choices: Choice, tier: int = 1, cpu: int = 1, **more: Any
+) -> EngineDemand:
     """A workload; `more`: fields of its rules, and `current`."""
     current: Mapping[str, int] = more.pop("current", {})
-    return Demand(
+    return EngineDemand(
         key=key,
         tier=tier,
         replicas=replicas,
@@ -56,17 +58,19 @@ def anywhere(*names: str, **more: Any) -> Choice:
     return Choice(sites=names, **more)
 
 
-def fleet(sites: list[Site], demands: list[Demand], **more: Any) -> Problem:
+def fleet(sites: list[EngineSite], demands: list[EngineDemand], **more: Any) -> EngineProblem:
     """Without headroom, so that the sums are easy."""
-    return Problem(sites=tuple(sites), demands=tuple(demands), **{"headroom": 0.0, **more})
+    return EngineProblem(sites=tuple(sites), demands=tuple(demands), **{"headroom": 0.0, **more})
 
 
 @st.composite
-def problems(draw: st.DrawFn, *, sites_max: int = 5, plain: bool = False, running: bool = False) -> Problem:
+def problems(
+    draw: st.DrawFn, *, sites_max: int = 5, plain: bool = False, running: bool = False
+) -> EngineProblem:
     """Up to five clusters and six workloads of three tiers. `plain`: capacity and names only. `running`: some run."""
     names = sorted(REGIONS)[: draw(st.integers(1, sites_max))]
     sites = [
-        Site(
+        EngineSite(
             name=name,
             domains={"region": REGIONS[name]},
             free={"cpu": draw(st.integers(0, 24)), "memory": draw(st.integers(0, 24)), "pods": 100},
@@ -80,7 +84,7 @@ def problems(draw: st.DrawFn, *, sites_max: int = 5, plain: bool = False, runnin
 
 
 @st.composite
-def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: bool) -> Demand:
+def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: bool) -> EngineDemand:
     named = draw(st.lists(st.sampled_from(names), min_size=1, unique=True))
     choices = tuple(
         Choice(
@@ -100,7 +104,7 @@ def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: 
         for name in named:
             current[name] = draw(st.integers(0, left))
             left -= current[name]
-    return Demand(
+    return EngineDemand(
         key=key,
         tier=draw(st.integers(1, 3)),
         replicas=replicas,

@@ -8,8 +8,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover.model.policy import OnShortage
-from failover.planner.placement.engine.problem import Choice, Demand, Problem, Rules, Spread, Unsatisfiable
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.problem import (
+    Choice,
+    EngineDemand,
+    EngineProblem,
+    EngineSpread,
+    Rules,
+    Unsatisfiable,
+)
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import solve
 from failover.planner.placement.engine.spread import percent_of
 from tests.planner.placement.problems import REGIONS, anywhere, demand, fleet, problems, site
@@ -18,7 +25,7 @@ from tests.support.properties import Properties
 some = settings(max_examples=100, deadline=None)
 
 
-def net(problem: Problem, plan: Placement) -> dict[tuple[str, str], int]:
+def net(problem: EngineProblem, plan: ArraySolution) -> dict[tuple[str, str], int]:
     """(demand, site) to replicas that it ran there and no longer does."""
     return {
         (one.key, name): number - plan.placed(one.key).get(name, 0)
@@ -28,7 +35,7 @@ def net(problem: Problem, plan: Placement) -> dict[tuple[str, str], int]:
     }
 
 
-def minimum_at(one: Demand, name: str) -> int:
+def minimum_at(one: EngineDemand, name: str) -> int:
     return next((choice.minimum for choice in one.rules.choices if name in choice.sites), 0)
 
 
@@ -36,7 +43,7 @@ def minimum_at(one: Demand, name: str) -> int:
 
 
 @st.composite
-def with_minimums(draw: st.DrawFn) -> Problem:
+def with_minimums(draw: st.DrawFn) -> EngineProblem:
     """Replicas of one size, in up to three clusters that do not hold them all."""
     names = ["a1", "b1", "c1"][: draw(st.integers(1, 3))]
     demands = []
@@ -61,7 +68,9 @@ def with_minimums(draw: st.DrawFn) -> Problem:
 
 @some
 @given(problem=with_minimums())
-def test_a_minimum_is_short_only_where_minimums_and_earlier_tiers_take_everything(problem: Problem) -> None:
+def test_a_minimum_is_short_only_where_minimums_and_earlier_tiers_take_everything(
+    problem: EngineProblem,
+) -> None:
     """A replica that has a place nowhere else may have taken it too: to be placed at all comes before a preference."""
     plan = solve(problem)
     full = {one.name for one in problem.sites if plan.state.free[plan.prepared.site_index[one.name]][0] == 0}
@@ -84,7 +93,7 @@ def test_a_minimum_is_short_only_where_minimums_and_earlier_tiers_take_everythin
 
 
 @st.composite
-def in_one_cluster(draw: st.DrawFn) -> Problem:
+def in_one_cluster(draw: st.DrawFn) -> EngineProblem:
     """One full cluster, replicas of one size, and up to two that want room in it."""
     takers = [
         demand(f"t{tier}", draw(st.integers(1, 9)), anywhere("a1"), tier=tier, on_shortage=OnShortage.SHED)
@@ -110,13 +119,13 @@ of_who_gives_up = Properties()
 
 @some
 @given(problem=in_one_cluster())
-def test_every_property_holds_of_who_gives_up_in_one_cluster(problem: Problem) -> None:
+def test_every_property_holds_of_who_gives_up_in_one_cluster(problem: EngineProblem) -> None:
     of_who_gives_up.check(problem, solve(problem))
 
 
 @of_who_gives_up
 def the_last_tier_gives_first_and_in_it_who_is_furthest_above_its_minimum(
-    problem: Problem, plan: Placement
+    problem: EngineProblem, plan: ArraySolution
 ) -> None:
     gave = net(problem, plan)
     above = {
@@ -137,7 +146,7 @@ def the_last_tier_gives_first_and_in_it_who_is_furthest_above_its_minimum(
 
 
 @of_who_gives_up
-def no_more_is_given_up_than_is_placed_for_it(problem: Problem, plan: Placement) -> None:
+def no_more_is_given_up_than_is_placed_for_it(problem: EngineProblem, plan: ArraySolution) -> None:
     """With replicas of one size: as many as the takers are short of what is free."""
     free = (problem.sites[0].free or {})["cpu"]
     placed = sum(plan.placed(one.key).get("a1", 0) for one in problem.demands if not one.current)
@@ -150,7 +159,7 @@ def no_more_is_given_up_than_is_placed_for_it(problem: Problem, plan: Placement)
 
 @some
 @given(problem=problems(running=True))
-def test_nobody_who_gave_something_up_could_be_put_back(problem: Problem) -> None:
+def test_nobody_who_gave_something_up_could_be_put_back(problem: EngineProblem) -> None:
     plan = solve(problem)
     demands = {one.key: one for one in problem.demands}
     prepared = plan.prepared
@@ -167,10 +176,10 @@ def test_nobody_who_gave_something_up_could_be_put_back(problem: Problem) -> Non
 
 
 @st.composite
-def with_a_hard_spread(draw: st.DrawFn) -> Problem:
+def with_a_hard_spread(draw: st.DrawFn) -> EngineProblem:
     """Some replicas run, also where the limit would not let them; others make room."""
     names = sorted(REGIONS)
-    limit = Spread(
+    limit = EngineSpread(
         kind=draw(st.sampled_from(["region", "cluster"])),
         at_least=draw(st.one_of(st.none(), st.integers(1, 3))),
         at_most_percent=draw(st.sampled_from([34.0, 50.0, 60.0, 75.0])),
@@ -197,7 +206,7 @@ def with_a_hard_spread(draw: st.DrawFn) -> Problem:
 
 @settings(max_examples=300, deadline=None)
 @given(problem=with_a_hard_spread())
-def test_nothing_is_placed_against_a_spread_that_must_hold(problem: Problem) -> None:
+def test_nothing_is_placed_against_a_spread_that_must_hold(problem: EngineProblem) -> None:
     """What ran before may break it; what this plan adds never stands in a domain above its bound, or in too few domains."""
     plan = solve(problem)
     web = problem.demands[0]
@@ -221,7 +230,7 @@ def test_nothing_is_placed_against_a_spread_that_must_hold(problem: Problem) -> 
 
 @some
 @given(problem=problems(sites_max=4))
-def test_where_nothing_is_scarce_the_plan_is_the_best_there_is(problem: Problem) -> None:
+def test_where_nothing_is_scarce_the_plan_is_the_best_there_is(problem: EngineProblem) -> None:
     """Compared with every way to place each workload: the most replicas that its hard rules allow, and of those ways its
     minimums, then its spreads (the soft ones), and then the first group before the later ones.
     """

@@ -14,16 +14,16 @@ from failover.planner.placement.engine.arrays import prepare
 from failover.planner.placement.engine.cost_pass import cheapen
 from failover.planner.placement.engine.problem import (
     Choice,
-    Demand,
-    Problem,
+    EngineDemand,
+    EngineProblem,
+    EngineSite,
+    EngineSpread,
+    EngineStrategy,
     Rules,
-    Site,
-    Spread,
-    Strategy,
     Unsatisfiable,
 )
 from failover.planner.placement.engine.shortfalls import shortfalls
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import Engine, solve
 from failover.planner.placement.engine.spread import percent_of
 from tests.benchmarks.planner.programs import most_by_tier
@@ -36,22 +36,22 @@ where_some_run, where_none_runs = Properties(), Properties()
 
 @few
 @given(problem=problems(running=True))
-def test_every_property_holds_where_some_replicas_run(problem: Problem) -> None:
+def test_every_property_holds_where_some_replicas_run(problem: EngineProblem) -> None:
     where_some_run.check(problem, solve(problem))
 
 
 @few
 @given(problem=problems())
-def test_every_property_holds_where_no_replica_runs(problem: Problem) -> None:
+def test_every_property_holds_where_no_replica_runs(problem: EngineProblem) -> None:
     where_none_runs.check(problem, solve(problem))
 
 
-def table(problem: Problem, plan: Placement) -> dict[str, dict[str, int]]:
+def table(problem: EngineProblem, plan: ArraySolution) -> dict[str, dict[str, int]]:
     return {demand.key: dict(plan.placed(demand.key)) for demand in problem.demands}
 
 
 @where_some_run
-def nothing_is_above_what_is_free_or_above_a_maximum(problem: Problem, plan: Placement) -> None:
+def nothing_is_above_what_is_free_or_above_a_maximum(problem: EngineProblem, plan: ArraySolution) -> None:
     placed = table(problem, plan)
     for site in problem.sites:
         assert site.free is not None
@@ -71,7 +71,7 @@ def nothing_is_above_what_is_free_or_above_a_maximum(problem: Problem, plan: Pla
 
 
 @where_some_run
-def every_replica_is_placed_or_reported_unplaced(problem: Problem, plan: Placement) -> None:
+def every_replica_is_placed_or_reported_unplaced(problem: EngineProblem, plan: ArraySolution) -> None:
     for demand in problem.demands:
         placed = plan.placed(demand.key)
         assert sum(placed.values()) + plan.unplaced.get(demand.key, 0) == demand.replicas
@@ -80,7 +80,7 @@ def every_replica_is_placed_or_reported_unplaced(problem: Problem, plan: Placeme
 
 @few
 @given(problem=problems(running=True), random=st.randoms(use_true_random=False))
-def test_the_same_problem_in_another_order_has_the_same_plan(problem: Problem, random: Any) -> None:
+def test_the_same_problem_in_another_order_has_the_same_plan(problem: EngineProblem, random: Any) -> None:
     sites, demands = list(problem.sites), list(problem.demands)
     random.shuffle(sites)
     random.shuffle(demands)
@@ -91,7 +91,7 @@ def test_the_same_problem_in_another_order_has_the_same_plan(problem: Problem, r
 
 
 @where_some_run
-def what_runs_is_not_moved_without_a_reason(problem: Problem, plan: Placement) -> None:
+def what_runs_is_not_moved_without_a_reason(problem: EngineProblem, plan: ArraySolution) -> None:
     """Only what was shed, and named with whom it made room for, leaves its place."""
     shed: dict[tuple[str, str], int] = {}
     for item in plan.shed:
@@ -103,7 +103,9 @@ def what_runs_is_not_moved_without_a_reason(problem: Problem, plan: Placement) -
 
 
 @where_some_run
-def victims_are_of_lower_tiers_and_none_could_be_put_back(problem: Problem, plan: Placement) -> None:
+def victims_are_of_lower_tiers_and_none_could_be_put_back(
+    problem: EngineProblem, plan: ArraySolution
+) -> None:
     demands = {demand.key: demand for demand in problem.demands}
     state, prepared = plan.state, plan.prepared
     for item in plan.shed:
@@ -116,7 +118,7 @@ def victims_are_of_lower_tiers_and_none_could_be_put_back(problem: Problem, plan
 
 
 @where_none_runs
-def a_spread_that_must_hold_holds(problem: Problem, plan: Placement) -> None:
+def a_spread_that_must_hold_holds(problem: EngineProblem, plan: ArraySolution) -> None:
     for demand in problem.demands:
         placed = plan.placed(demand.key)
         total = sum(placed.values())
@@ -134,13 +136,13 @@ def a_spread_that_must_hold_holds(problem: Problem, plan: Placement) -> None:
 
 
 @where_some_run
-def the_cost_pass_preserves_groups_minimums_and_spreads(problem: Problem, _: Placement) -> None:
+def the_cost_pass_preserves_groups_minimums_and_spreads(problem: EngineProblem, _: ArraySolution) -> None:
     """Groups hold as many as before, minimums and spreads are no worse, and nothing costs more."""
     engine = Engine.of(
         replace(
             problem,
             demands=tuple(
-                replace(demand, rules=replace(demand.rules, strategy=Strategy.BALANCE))
+                replace(demand, rules=replace(demand.rules, strategy=EngineStrategy.BALANCE))
                 for demand in problem.demands
             ),
         )
@@ -165,7 +167,7 @@ def the_cost_pass_preserves_groups_minimums_and_spreads(problem: Problem, _: Pla
 
 @few
 @given(problem=problems(running=True), order=st.lists(st.integers(0, 4), min_size=1, max_size=4))
-def test_a_loss_in_passing_leaves_nothing_behind(problem: Problem, order: list[int]) -> None:
+def test_a_loss_in_passing_leaves_nothing_behind(problem: EngineProblem, order: list[int]) -> None:
     """A reused engine gives the same result for each loss as a new one, and leaves no more replicas unplaced than `lose`."""
     names = [site.name for site in problem.sites]
     engine = Engine.of(problem)
@@ -183,7 +185,7 @@ def test_a_loss_in_passing_leaves_nothing_behind(problem: Problem, order: list[i
 
 @few
 @given(problem=problems(), factor=st.integers(2, 5))
-def test_where_everything_fits_more_capacity_places_no_fewer(problem: Problem, factor: int) -> None:
+def test_where_everything_fits_more_capacity_places_no_fewer(problem: EngineProblem, factor: int) -> None:
     roomy = replace(
         problem,
         sites=tuple(
@@ -203,7 +205,7 @@ def test_where_everything_fits_more_capacity_places_no_fewer(problem: Problem, f
 
 @settings(max_examples=40, deadline=None)
 @given(problem=problems(sites_max=2, plain=True))
-def test_with_two_clusters_the_plan_is_the_best_there_is(problem: Problem) -> None:
+def test_with_two_clusters_the_plan_is_the_best_there_is(problem: EngineProblem) -> None:
     """Compared with every way to place, tier by tier."""
     demands = [replace(demand, replicas=min(demand.replicas, 3)) for demand in problem.demands[:3]]
     small = fleet(list(problem.sites), demands)
@@ -212,12 +214,12 @@ def test_with_two_clusters_the_plan_is_the_best_there_is(problem: Problem) -> No
     assert found == _best_by_tier(small)
 
 
-def _by_tier(problem: Problem, placed: dict[str, int]) -> list[int]:
+def _by_tier(problem: EngineProblem, placed: dict[str, int]) -> list[int]:
     tiers = sorted({demand.tier for demand in problem.demands})
     return [sum(placed[d.key] for d in problem.demands if d.tier == tier) for tier in tiers]
 
 
-def _best_by_tier(problem: Problem) -> list[int]:
+def _best_by_tier(problem: EngineProblem) -> list[int]:
     names = [site.name for site in problem.sites]
     options = []
     for demand in problem.demands:
@@ -245,7 +247,7 @@ def _best_by_tier(problem: Problem) -> list[int]:
 
 @few
 @given(problem=problems(), site=st.integers(0, 10), more=st.integers(1, 20))
-def test_more_capacity_never_lowers_the_bound(problem: Problem, site: int, more: int) -> None:
+def test_more_capacity_never_lowers_the_bound(problem: EngineProblem, site: int, more: int) -> None:
     """With more capacity, the first tier whose bound (from the linear program) changes gets a higher one."""
     at = site % len(problem.sites)
     free = problem.sites[at].free
@@ -260,7 +262,7 @@ def test_more_capacity_never_lowers_the_bound(problem: Problem, site: int, more:
 
 
 @where_none_runs
-def no_plan_is_above_the_bound(problem: Problem, plan: Placement) -> None:
+def no_plan_is_above_the_bound(problem: EngineProblem, plan: ArraySolution) -> None:
     bound = most_by_tier(prepare(problem))
     for tier, most in zip(sorted({demand.tier for demand in problem.demands}), bound, strict=True):
         of_tier = [demand for demand in problem.demands if demand.tier == tier]
@@ -274,11 +276,11 @@ HUGE = st.sampled_from([0, 1, 3, 1000, 10**6, 2**40, 2**53, 2**62 - 1])
 
 
 @st.composite
-def absurd_problems(draw: st.DrawFn) -> Problem:
+def absurd_problems(draw: st.DrawFn) -> EngineProblem:
     """Numbers that no fleet has, beside ordinary ones."""
     names = ("a1", "a2", "b1", "c1")[: draw(st.integers(1, 4))]
     sites = [
-        Site(
+        EngineSite(
             name=name,
             domains={"region": name[0]},
             free={"cpu": draw(HUGE), "memory": draw(HUGE), "pods": draw(st.sampled_from([0, 1, 110]))},
@@ -286,9 +288,9 @@ def absurd_problems(draw: st.DrawFn) -> Problem:
         )
         for name in names
     ]
-    limit = Spread(kind="region", at_least=2, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
+    limit = EngineSpread(kind="region", at_least=2, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
     demands = [
-        Demand(
+        EngineDemand(
             key=f"d{number}",
             tier=draw(st.integers(1, 3)),
             replicas=draw(st.sampled_from([0, 1, 5, 60, 3000])),
@@ -296,7 +298,7 @@ def absurd_problems(draw: st.DrawFn) -> Problem:
             rules=Rules(
                 choices=(Choice(sites=names, weight=draw(st.sampled_from([0, 1, 10**6])), minimum=1),),
                 spread=draw(st.sampled_from([(), (limit,)])),
-                strategy=draw(st.sampled_from(list(Strategy))),
+                strategy=draw(st.sampled_from(list(EngineStrategy))),
                 on_shortage=draw(st.sampled_from(list(OnShortage))),
             ),
             current={name: draw(st.integers(0, 3)) for name in names},
@@ -308,7 +310,7 @@ def absurd_problems(draw: st.DrawFn) -> Problem:
 
 @few
 @given(problem=absurd_problems())
-def test_absurd_numbers_have_a_plan_too(problem: Problem) -> None:
+def test_absurd_numbers_have_a_plan_too(problem: EngineProblem) -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         plan = solve(problem)

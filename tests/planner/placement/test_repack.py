@@ -8,10 +8,10 @@ import pytest
 
 from failover.planner.placement.engine.arrays import Prepared
 from failover.planner.placement.engine.beam_search import WORK, WORK_EACH
-from failover.planner.placement.engine.problem import Problem
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.problem import EngineProblem
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import PLAN, Engine, solve
-from failover.planner.placement.engine.state import State, missing_by_tier
+from failover.planner.placement.engine.state import EngineState, missing_by_tier
 from tests.benchmarks.planner.fleet import make_fleet, small_shape
 from tests.planner.placement.problems import anywhere, demand, fleet, site
 
@@ -20,17 +20,17 @@ UNPLACED = {82: 62, 415: 38, 887: 82}
 minimums leaves fewer than 56 and 78 of the first and the last."""
 
 
-def fleet_of(seed: int) -> Problem:
+def fleet_of(seed: int) -> EngineProblem:
     return make_fleet(small_shape(seed))
 
 
 @cache
-def plan_of(seed: int) -> Placement:
+def plan_of(seed: int) -> ArraySolution:
     """Solved once a process: read it only."""
     return solve(fleet_of(seed))
 
 
-def held(problem: Problem, plan: Placement) -> dict[str, dict[str, int]]:
+def held(problem: EngineProblem, plan: ArraySolution) -> dict[str, dict[str, int]]:
     return {demand.key: dict(plan.placed(demand.key)) for demand in problem.demands}
 
 
@@ -52,14 +52,14 @@ def test_the_order_of_the_input_is_nothing_to_what_is_packed_where() -> None:
     assert held(turned, solve(turned)) == held(problem, plan_of(887))
 
 
-def plain(engine: Engine) -> tuple[Prepared, State]:
+def plain(engine: Engine) -> tuple[Prepared, EngineState]:
     """What is placed before anything is packed anew."""
-    state = State.begin(engine.prepared)
+    state = EngineState.begin(engine.prepared)
     engine._place(state, replace(PLAN, repacks=False))
     return engine.prepared, state
 
 
-def partly_running(problem: Problem) -> Problem:
+def partly_running(problem: EngineProblem) -> EngineProblem:
     """The same fleet when a third of what a plan places runs already."""
     prepared, state = plain(Engine.of(problem))
     runs = state.held // 3
@@ -81,7 +81,7 @@ def partly_running(problem: Problem) -> Problem:
         )
         for at, demand in enumerate(prepared.demands)
     ]
-    return Problem(sites=tuple(sites), demands=tuple(demands), headroom=0.0)
+    return EngineProblem(sites=tuple(sites), demands=tuple(demands), headroom=0.0)
 
 
 def test_what_comes_before_the_number_placed_stays_where_it_is() -> None:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 
 from failover.planner.placement.engine import solve_cache
-from failover.planner.placement.engine.problem import Problem
+from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solve import solve
 from failover.planner.placement.engine.solve_cache import solve_again
 from tests.planner.placement.problems import anywhere, demand, fleet, problems, site
@@ -17,7 +17,7 @@ def nothing_was_asked_before() -> None:
     solve_cache._latest.clear()
 
 
-def asked(replicas: int, cpu: int = 100) -> Problem:
+def asked(replicas: int, cpu: int = 100) -> EngineProblem:
     """Built anew each time, as a planner does."""
     return fleet([site("a1", cpu), site("b1", cpu)], [demand("web", replicas, anywhere("a1", "b1"))])
 
@@ -47,7 +47,7 @@ def test_only_the_last_questions_are_remembered_and_no_large_one(monkeypatch: py
 
 @settings(deadline=None, max_examples=60)
 @given(problem=problems(running=True))
-def test_what_is_answered_again_is_what_would_be_found_again(problem: Problem) -> None:
+def test_what_is_answered_again_is_what_would_be_found_again(problem: EngineProblem) -> None:
     fresh, once = solve(problem), solve_again(problem)
     assert fresh.shed == once.shed  # reasons are asked of the first answer before it is given again
     twice = solve_again(problem)

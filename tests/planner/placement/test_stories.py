@@ -7,7 +7,13 @@ from dataclasses import replace
 import pytest
 
 from failover.model.policy import OnShortage
-from failover.planner.placement.engine.problem import Domain, Shed, Spread, Strategy, Unsatisfiable
+from failover.planner.placement.engine.problem import (
+    EngineShed,
+    EngineSpread,
+    EngineStrategy,
+    SiteGroup,
+    Unsatisfiable,
+)
 from failover.planner.placement.engine.solve import Engine, solve
 from failover.planner.placement.engine.survivability import lose_domain, survivability
 from tests.planner.placement.problems import anywhere, demand, fleet, site
@@ -69,7 +75,7 @@ def test_warm_standby_runs_in_a_later_group_although_the_first_has_room() -> Non
 
 
 def test_a_spread_of_percent_is_rounded_up_and_left_where_it_may_be() -> None:
-    spread = (Spread(kind="region", at_most_percent=50),)
+    spread = (EngineSpread(kind="region", at_most_percent=50),)
     web = demand("web", 7, anywhere("a1", "a2", weight=9), anywhere("b1"), spread=spread)
     plan = solve(fleet([site("a1"), site("a2"), site("b1")], [web]))
     assert plan.placed("web").get("b1", 0) == 3
@@ -79,14 +85,16 @@ def test_a_spread_of_percent_is_rounded_up_and_left_where_it_may_be() -> None:
 
 
 def test_a_spread_that_must_hold_leaves_replicas_without_a_place() -> None:
-    spread = (Spread(kind="region", at_most_percent=50, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE),)
+    spread = (
+        EngineSpread(kind="region", at_most_percent=50, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE),
+    )
     plan = solve(fleet([site("a1"), site("b1", 1)], [demand("web", 8, anywhere("a1", "b1"), spread=spread)]))
     assert plan.placed("web") == {"a1": 2, "b1": 1}, "2 of 3 is 50 %, rounded up"
     assert plan.unplaced == {"web": 5}
 
 
 def test_at_least_so_many_domains_hold_one() -> None:
-    spread = (Spread(kind="region", at_least=3),)
+    spread = (EngineSpread(kind="region", at_least=3),)
     rules = (anywhere("a1", weight=100), anywhere("b1", "c1"))
     plan = solve(fleet([site("a1"), site("b1"), site("c1")], [demand("web", 3, *rules, spread=spread)]))
     assert plan.placed("web") == {"a1": 1, "b1": 1, "c1": 1}
@@ -95,14 +103,14 @@ def test_at_least_so_many_domains_hold_one() -> None:
 def test_the_one_replica_of_a_domain_stands_in_its_earliest_group() -> None:
     """a2 is heavier and of a later group: the domain's replica is a1's all the same."""
     rules = (anywhere("a1"), anywhere("a2", weight=9, group=1), anywhere("b1"))
-    spread = (Spread(kind="region", at_least=2),)
+    spread = (EngineSpread(kind="region", at_least=2),)
     plan = solve(fleet([site("a1"), site("a2"), site("b1")], [demand("web", 2, *rules, spread=spread)]))
     assert plan.placed("web") == {"a1": 1, "b1": 1}
 
 
 def test_domains_that_there_must_be_come_before_a_minimum_in_one_of_them() -> None:
     """With all of its minimum kept there would be two clusters for three replicas, and nothing could run at all."""
-    must = (Spread(kind="cluster", at_least=3, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE),)
+    must = (EngineSpread(kind="cluster", at_least=3, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE),)
     wide = demand("web", 3, anywhere("a1"), anywhere("a2", minimum=2), anywhere("b1"), spread=must)
     plan = solve(fleet([site("a1"), site("a2"), site("b1")], [wide]))
     assert plan.placed("web") == {"a1": 1, "a2": 1, "b1": 1}
@@ -125,9 +133,9 @@ def test_pack_fills_the_fullest_and_cost_the_cheapest() -> None:
         site("a1", 50, capacity={"cpu": 100, "pods": 1000}, price={"cpu": 2.0}),
         site("b1", 90, price={"cpu": 1.0}),
     ]
-    packed = solve(fleet(sites, [demand("web", 10, anywhere("a1", "b1"), strategy=Strategy.PACK)]))
+    packed = solve(fleet(sites, [demand("web", 10, anywhere("a1", "b1"), strategy=EngineStrategy.PACK)]))
     assert packed.placed("web") == {"a1": 10}
-    cheap = solve(fleet(sites, [demand("web", 10, anywhere("a1", "b1"), strategy=Strategy.COST)]))
+    cheap = solve(fleet(sites, [demand("web", 10, anywhere("a1", "b1"), strategy=EngineStrategy.COST)]))
     assert cheap.placed("web") == {"b1": 10}
     assert cheap.why("web", "a1").rule == "dearer"
 
@@ -138,7 +146,7 @@ CHEAP_LATER = [site("a1", 100, price={"cpu": 3.0}), site("b1", 100, price={"cpu"
 def test_what_is_cheap_goes_before_no_group_and_no_standby() -> None:
     """The second group costs a third: it holds its warm standby all the same, and no more."""
     rules = (anywhere("a1"), anywhere("b1", group=1))
-    web = demand("web", 8, *rules, strategy=Strategy.COST, standby=2)
+    web = demand("web", 8, *rules, strategy=EngineStrategy.COST, standby=2)
     assert solve(fleet(CHEAP_LATER, [web])).placed("web") == {"a1": 6, "b1": 2}
     dear_later = [replace(one, price={"cpu": 4 - one.price["cpu"]}) for one in CHEAP_LATER]
     assert solve(fleet(dear_later, [web])).placed("web") == {"a1": 6, "b1": 2}
@@ -147,8 +155,8 @@ def test_what_is_cheap_goes_before_no_group_and_no_standby() -> None:
 def test_two_that_change_places_for_their_price_stay_in_their_groups() -> None:
     """a1 is full; `web` (first group a1) and `job` (first group b1) would both be cheaper at the other's."""
     sites = [site("a1", 4, price={"cpu": 1.0, "pods": 3.0}), site("b1", 4, price={"cpu": 3.0, "pods": 1.0})]
-    web = demand("web", 4, anywhere("a1"), anywhere("b1", group=1), strategy=Strategy.COST)
-    job = demand("job", 4, anywhere("b1"), anywhere("a1", group=1), strategy=Strategy.COST)
+    web = demand("web", 4, anywhere("a1"), anywhere("b1", group=1), strategy=EngineStrategy.COST)
+    job = demand("job", 4, anywhere("b1"), anywhere("a1", group=1), strategy=EngineStrategy.COST)
     light = replace(web, request={"cpu": 0, "pods": 1, "disk": 1})
     roomy = [replace(one, free={**(one.free or {}), "disk": 4, "pods": 4}) for one in sites]
     plan = solve(fleet(roomy, [light, replace(job, request={"cpu": 1, "pods": 1, "disk": 1})]))
@@ -157,11 +165,11 @@ def test_two_that_change_places_for_their_price_stay_in_their_groups() -> None:
 
 def test_what_is_cheap_breaks_no_spread() -> None:
     sites = [site("a1", price={"cpu": 1.0}), site("b1", price={"cpu": 2.0}), site("c1", price={"cpu": 3.0})]
-    most = Spread(kind="region", at_most_percent=50)
-    web = demand("web", 8, anywhere("a1", "b1", "c1"), strategy=Strategy.COST, spread=(most,))
+    most = EngineSpread(kind="region", at_most_percent=50)
+    web = demand("web", 8, anywhere("a1", "b1", "c1"), strategy=EngineStrategy.COST, spread=(most,))
     assert solve(fleet(sites, [web])).placed("web") == {"a1": 4, "b1": 4}
-    least = Spread(kind="region", at_least=3)
-    web = demand("web", 8, anywhere("a1", "b1", "c1"), strategy=Strategy.COST, spread=(least,))
+    least = EngineSpread(kind="region", at_least=3)
+    web = demand("web", 8, anywhere("a1", "b1", "c1"), strategy=EngineStrategy.COST, spread=(least,))
     assert solve(fleet(sites, [web])).placed("web") == {"a1": 6, "b1": 1, "c1": 1}
 
 
@@ -171,14 +179,14 @@ def test_a_spread_that_must_hold_saves_inside_its_domains() -> None:
         site("a2", 3, price={"cpu": 1.0}),
         site("b1", price={"cpu": 3.0}),
     ]
-    limit = Spread(kind="region", at_most_percent=50, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
-    web = demand("web", 8, anywhere("a1", "a2", "b1"), strategy=Strategy.COST, spread=(limit,))
+    limit = EngineSpread(kind="region", at_most_percent=50, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
+    web = demand("web", 8, anywhere("a1", "a2", "b1"), strategy=EngineStrategy.COST, spread=(limit,))
     assert solve(fleet(sites, [web])).placed("web") == {"a1": 1, "a2": 3, "b1": 4}
 
 
 def test_live_utilisation_counts_as_used_for_most_free() -> None:
     sites = [site("a1", 100, utilisation=0.9), site("b1", 100, utilisation=0.1)]
-    plan = solve(fleet(sites, [demand("web", 10, anywhere("a1", "b1"), strategy=Strategy.MOST_FREE)]))
+    plan = solve(fleet(sites, [demand("web", 10, anywhere("a1", "b1"), strategy=EngineStrategy.MOST_FREE)]))
     assert plan.placed("web") == {"a1": 1, "b1": 9}
 
 
@@ -189,7 +197,7 @@ def test_shedding_takes_the_lowest_tier_and_only_what_is_needed() -> None:
     batch = demand("batch", 5, anywhere("a1"), tier=3, current={"a1": 5})
     plan = solve(fleet([site("a1", 1)], [pay, mail, batch]))
     assert plan.placed("pay") == {"a1": 4}
-    assert plan.shed == (Shed(victim="batch", site="a1", replicas=3, made_room_for="pay"),)
+    assert plan.shed == (EngineShed(victim="batch", site="a1", replicas=3, made_room_for="pay"),)
     assert plan.placed("mail") == {"a1": 5}
     assert plan.why("batch", "a1").sentence == "gave up 3 there for pay"
     kept = solve(fleet([site("a1", 1)], [pay, mail, replace(batch, may_give_up=False)]))
@@ -236,12 +244,12 @@ def test_what_a_victim_frees_is_what_it_asks_for_there() -> None:
         demand("batch", 4, anywhere("a1"), tier=2, cpu=2, current={"a1": 4}), freed={"cpu": 1, "pods": 1}
     )
     plan = solve(fleet([site("a1", 0)], [pay, batch]))
-    assert plan.shed == (Shed(victim="batch", site="a1", replicas=2, made_room_for="pay"),)
+    assert plan.shed == (EngineShed(victim="batch", site="a1", replicas=2, made_room_for="pay"),)
 
 
 def test_a_spread_that_must_hold_holds_after_others_made_room_too() -> None:
     """What the better plan holds fewer of in a2 is taken away there, and not only added in a1."""
-    limit = Spread(kind="region", at_most_percent=50, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
+    limit = EngineSpread(kind="region", at_most_percent=50, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
     rules = (anywhere("a1", weight=2), anywhere("a2", weight=3), anywhere("b1"))
     web = demand("web", 9, *rules, tier=1, on_shortage=OnShortage.SHED, spread=(limit,))
     others = [
@@ -258,7 +266,7 @@ def test_a_spread_that_must_hold_holds_after_others_made_room_too() -> None:
 def test_a_victim_whose_spread_must_hold_gives_up_no_more_than_it_was_asked_for() -> None:
     """What runs is not cut back for a limit that it broke before; cutting it back again and again would never end."""
     pay = demand("pay", 4, anywhere("a1"), tier=1, on_shortage=OnShortage.SHED)
-    limit = Spread(kind="region", at_least=3, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
+    limit = EngineSpread(kind="region", at_least=3, when_unsatisfiable=Unsatisfiable.DO_NOT_SCHEDULE)
     batch = demand(
         "batch", 6, anywhere("a1", "b1", "c1"), tier=2, current={"a1": 5, "b1": 1}, spread=(limit,)
     )
@@ -355,7 +363,7 @@ def test_headroom_is_left_alone() -> None:
 def test_survivability_says_what_each_loss_would_mean() -> None:
     """Region a can be lost; region b holds more than a has free, and nobody may shed."""
     web = demand("web", 8, anywhere("a1", "b1"), current={"a1": 2, "b1": 6})
-    domains = [Domain(kind="region", name=name, sites=(f"{name}1",)) for name in "ab"]
+    domains = [SiteGroup(kind="region", name=name, sites=(f"{name}1",)) for name in "ab"]
     found = survivability(fleet([site("a1", 4), site("b1", 10)], [web]), domains)
     assert [(s.lost, s.replaced, s.unplaced, s.shed, s.survives) for s in found] == [
         (2, 2, 0, 0, True),
@@ -367,7 +375,7 @@ def test_survivability_says_what_each_loss_would_mean() -> None:
 def test_a_loss_leaves_the_prepared_arrays_as_they_were() -> None:
     web = demand("web", 8, anywhere("a1", "b1"), current={"a1": 2, "b1": 6})
     engine = Engine.of(fleet([site("a1", 9), site("b1", 10)], [web]))
-    domain = Domain(kind="cluster", name="b1", sites=("b1",))
+    domain = SiteGroup(kind="cluster", name="b1", sites=("b1",))
     assert lose_domain(engine, domain) == lose_domain(engine, domain)
     assert engine.solve().placed("web") == {"a1": 2, "b1": 6}
 
@@ -381,7 +389,7 @@ EMPTY = [site("a1", 90), site("b1", 60), site("c1", 6)]
 
 
 def test_most_free_divides_by_room_also_among_empty_clusters() -> None:
-    web = demand("web", 18, anywhere("a1", "b1", "c1"), strategy=Strategy.MOST_FREE)
+    web = demand("web", 18, anywhere("a1", "b1", "c1"), strategy=EngineStrategy.MOST_FREE)
     placed = solve(fleet(EMPTY, [web])).placed("web")
     shares = {"a1": 10.4, "b1": 6.9, "c1": 0.7}
     assert all(abs(placed.get(name, 0) - share) < 1 for name, share in shares.items()), placed
@@ -392,5 +400,5 @@ def test_most_free_divides_by_room_also_among_empty_clusters() -> None:
 )
 def test_pack_takes_one_cluster_where_one_holds_all(replicas: int, placed: dict[str, int]) -> None:
     sites = [site(name, room, capacity={"cpu": 100}) for name, room in (("a1", 90), ("b1", 60), ("c1", 6))]
-    web = demand("web", replicas, anywhere("a1", "b1", "c1"), strategy=Strategy.PACK)
+    web = demand("web", replicas, anywhere("a1", "b1", "c1"), strategy=EngineStrategy.PACK)
     assert solve(fleet(sites, [web])).placed("web") == placed

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from failover.dnszones.steering import switching
-from failover.dnszones.steering.memory import Line
+from failover.dnszones.steering.memory import RememberedValue
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.members import MemberRecord, Weight
 from failover.model.records import WHOLE, RecordSet
@@ -25,7 +25,7 @@ def returns_at_a_flat_weight() -> list[Patch]:
     """Remembers the weight 100 for every member, and so returns it at that."""
     shipped = switching._line
 
-    def line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> Line:
+    def line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> RememberedValue:
         return shipped(replace(own, weight=WHOLE), after, weight, off_check)
 
     return [(switching, "_line", line)]

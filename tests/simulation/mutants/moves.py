@@ -255,22 +255,22 @@ def empties_a_published_cluster() -> list[Patch]:
 
 
 def half_a_policy() -> list[Patch]:
-    real = policy_in_force.PolicyInForce._install
+    real = policy_in_force.ActivePolicy._install
 
     def install(self: Any, policy: Any) -> None:
         real(self, replace(policy, generation="half"))
 
-    return [(policy_in_force.PolicyInForce, "_install", install)]
+    return [(policy_in_force.ActivePolicy, "_install", install)]
 
 
 def takes_in_half() -> list[Patch]:
     """Take the new policy's generation and fleet, but keep the old applications."""
-    real = policy_in_force.PolicyInForce.use_policy
+    real = policy_in_force.ActivePolicy.use_policy
 
     async def use(self: Any, policy: Any) -> None:
         await real(self, replace(policy, applications=self._context.policy.applications))
 
-    return [(policy_in_force.PolicyInForce, "use_policy", use)]
+    return [(policy_in_force.ActivePolicy, "use_policy", use)]
 
 
 def takes_a_broken_file() -> list[Patch]:

@@ -16,7 +16,7 @@ from failover.lab.simulation.manifest_folder import SHOP
 from failover.model import deletion
 from failover.model.errors import Refused, UsageError
 from failover.model.journal import StepDone
-from failover.model.objects import WORKLOAD_KINDS, ObjectAction, ObjectState, OwnedObject, Standing
+from failover.model.objects import WORKLOAD_KINDS, ObjectAction, ObjectStanding, ObjectState, OwnedObject
 from failover.planner import cron_jobs, deploy, division, planning
 from failover.planner.objects import creation, proof, removal, standing
 from failover.planner.objects.fates import Fate
@@ -27,7 +27,7 @@ from .health_and_execution import Patch, nothing
 def adopts_anything() -> list[Patch]:
     real = standing.standing_of
 
-    def any_is_ours(wanted: Any, state: Any, owned: Any) -> Standing:
+    def any_is_ours(wanted: Any, state: Any, owned: Any) -> ObjectStanding:
         if state is not None and state.exists:
             owned = OwnedObject(ref=wanted.ref, uid=state.uid, application=SHOP, digest="")
         return real(wanted, state, owned)
@@ -45,8 +45,8 @@ def creates_workloads_alone() -> list[Patch]:
     def few(application: Any, wanted: Any, seen: Any) -> Any:
         return tuple(
             row
-            if row.object.kind in ("Namespace", *WORKLOAD_KINDS) or row.standing is not Standing.MISSING
-            else replace(row, standing=Standing.SAME)
+            if row.object.kind in ("Namespace", *WORKLOAD_KINDS) or row.standing is not ObjectStanding.MISSING
+            else replace(row, standing=ObjectStanding.SAME)
             for row in real(application, wanted, seen)
         )
 
@@ -61,7 +61,7 @@ def mends_in_an_incident() -> list[Patch]:
     def lacking(application: Any, wanted: Any, seen: Any) -> Any:
         uids.update({(seen.cluster, state.ref): state.uid for state in seen.states})
         return tuple(
-            replace(row, standing=Standing.MISSING) if row.standing is Standing.DIFFERS else row
+            replace(row, standing=ObjectStanding.MISSING) if row.standing is ObjectStanding.DIFFERS else row
             for row in rows(application, wanted, seen)
         )
 
@@ -84,7 +84,7 @@ def applies_for_its_epoch() -> list[Patch]:
     real = client.differing_fields
     return [
         (client, "differing_fields", lambda live, wanted: (*real(live, wanted), "metadata.annotations")),
-        (client.Comparison, "unchanged_since_apply", lambda self, wanted, state: False),
+        (client.ObjectComparison, "unchanged_since_apply", lambda self, wanted, state: False),
     ]
 
 
@@ -118,7 +118,9 @@ def prunes_what_is_missing() -> list[Patch]:
 
     def part(fleet: Any, application: Any, release: Any, looks: Any, divisions: Any, holds: Any) -> Any:
         found = real(fleet, application, release, looks, divisions, holds)
-        extra = {(row.cluster, row.object) for row in found.plan.objects if row.standing is Standing.EXTRA}
+        extra = {
+            (row.cluster, row.object) for row in found.plan.objects if row.standing is ObjectStanding.EXTRA
+        }
         steps = (
             removal._step(
                 name, Fate(owned=row, state=ObjectState(ref=row.ref, exists=True), action=ObjectAction.DELETE)

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from failover.controller.notifications import dispatcher
 from failover.controller.notifications.stored_outbox import StoredOutbox
-from failover.model.notifier import Event
+from failover.model.notifier import MessageEvent
 from failover.paging import topics
-from failover.paging.outbox import Delivery, Thread
+from failover.paging.outbox import PageDelivery, Thread
 from failover.status import of_automation, of_fleet
 from failover.status.condition import Condition, Severity
 from failover.status.document import Status
@@ -20,10 +20,10 @@ def outbox_in_memory() -> list[Patch]:
 
 
 def resolves_what_was_not_sent() -> list[Patch]:
-    def owes(thread: Thread, delivery: Delivery) -> Event | None:
+    def owes(thread: Thread, delivery: PageDelivery) -> MessageEvent | None:
         if thread.ended is None:
-            return None if delivery.fired else Event.FIRING
-        return None if delivery.resolved else Event.RESOLVED
+            return None if delivery.fired else MessageEvent.FIRING
+        return None if delivery.resolved else MessageEvent.RESOLVED
 
     return [(Thread, "owes", owes)]
 

@@ -9,7 +9,7 @@ import pytest
 from failover.lab.virtual import run_virtual
 from failover.model.errors import NoQuorum, StaleEpoch
 from failover.store.etcd import store
-from failover.store.etcd.follower import Seen
+from failover.store.etcd.follower import SeenLeader
 from failover.store.etcd.messages import has_version, pb
 from tests.simulation.replicated.etcd import REVISION
 from tests.simulation.replicated.world import ThreeControllers, play
@@ -27,7 +27,7 @@ def caught(oracle: str) -> bool:
 
 def test_a_store_that_succeeds_by_wall_clock_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        Seen, "lease_left_s", lambda seen, now: seen.wall + seen.lease_s - now.wall.timestamp()
+        SeenLeader, "lease_left_s", lambda seen, now: seen.wall + seen.lease_s - now.wall.timestamp()
     )
     assert caught("two leaders")
 

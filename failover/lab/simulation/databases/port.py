@@ -1,7 +1,7 @@
 """The database's driver as one controller process reaches it: through the API server of each member's cluster."""
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.controller_processes import ControllerProcess
+from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.true_state import TrueState
 from failover.lab.twins.database import TwinDriver
@@ -17,7 +17,7 @@ ROLE = "role"
 
 
 class SimDriver(TwinDriver):
-    def __init__(self, world: TrueState, process: ControllerProcess) -> None:
+    def __init__(self, world: TrueState, process: SimProcess) -> None:
         assert world.database is not None
         super().__init__(world.database)
         self._sim, self._database, self._process = world, world.database, process

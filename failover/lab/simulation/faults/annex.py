@@ -13,13 +13,13 @@ from failover.lab.simulation.manifest_folder import ANNEX, NOTES, SHOP
 from failover.lab.simulation.simulated_operators import end_of_run
 from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.objects import Address
+from failover.lab.twins.objects import ApiPath
 
 from .manifests import OTHER, folder_of, write_as_other
 from .people import retry_command
 from .registry import fault
 
-Item = dict[str, Any]
+RawObject = dict[str, Any]
 FINALIZER = "example.com/cleanup"
 
 
@@ -101,9 +101,11 @@ def _with_annex(world: SimulatedWorld) -> list[SimCluster]:
     ]
 
 
-def _create(cluster: SimCluster, group: str, plural: str, metadata: Item, *, foreign: bool = True) -> Item:
+def _create(
+    cluster: SimCluster, group: str, plural: str, metadata: RawObject, *, foreign: bool = True
+) -> RawObject:
     namespace = "" if plural == "clusterroles" else ANNEX.name
-    address = Address(group, plural, namespace, "", {"fieldManager": OTHER})
+    address = ApiPath(group, plural, namespace, "", {"fieldManager": OTHER})
     body = {"metadata": {**metadata, "namespace": namespace} if namespace else metadata}
     made = cluster.objects.write(address, "POST", "application/json", body)
     cluster.disturb()
@@ -112,7 +114,7 @@ def _create(cluster: SimCluster, group: str, plural: str, metadata: Item, *, for
     return made
 
 
-def _owned_by(name: str, *owners: Item | None) -> Item:
+def _owned_by(name: str, *owners: RawObject | None) -> RawObject:
     references = [
         {
             "apiVersion": one["apiVersion"],
@@ -126,17 +128,17 @@ def _owned_by(name: str, *owners: Item | None) -> Item:
     return {"name": name, "ownerReferences": references}
 
 
-def _role(cluster: SimCluster, name: str) -> Item:
+def _role(cluster: SimCluster, name: str) -> RawObject:
     return _create(cluster, "rbac.authorization.k8s.io", "clusterroles", {"name": name})
 
 
-def _notes(cluster: SimCluster) -> Item | None:
+def _notes(cluster: SimCluster) -> RawObject | None:
     return cluster.objects.find(key_of(NOTES))
 
 
 def _terminating(cluster: SimCluster, name: str) -> None:
     _create(cluster, "", "secrets", {"name": name, "finalizers": [FINALIZER]})
-    cluster.objects.delete(Address("", "secrets", ANNEX.name, name, {}), {})
+    cluster.objects.delete(ApiPath("", "secrets", ANNEX.name, name, {}), {})
 
 
 _STRANGERS: tuple[Callable[[SimCluster, str], object], ...] = (

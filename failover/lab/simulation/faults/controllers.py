@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import Any
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.controller_processes import ControllerProcess
+from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.journal import IntentRecorded
@@ -57,12 +57,12 @@ def journals_an_intent(event: trace.Event) -> bool:
 def freeze_at(
     world: SimulatedWorld,
     moment: Callable[[trace.Event], bool],
-    then: Callable[[ControllerProcess], Coroutine[Any, Any, None]],
-) -> tuple[list[ControllerProcess], Undo]:
+    then: Callable[[SimProcess], Coroutine[Any, Any, None]],
+) -> tuple[list[SimProcess], Undo]:
     """Freeze the next controller that causes a matching event, at that event, then call `then`. Returns the frozen
     controller (empty until then), and the function that ends the watch.
     """
-    stopped: list[ControllerProcess] = []
+    stopped: list[SimProcess] = []
 
     def watch(event: trace.Event) -> None:
         process = next((item for item in world.processes if item.holder == event.holder), None)
@@ -78,7 +78,7 @@ def freeze_at(
 def kill_at(world: SimulatedWorld, moment: Callable[[trace.Event], bool]) -> Undo:
     """Kill the next controller that causes a matching event, at that event."""
 
-    async def strike(process: ControllerProcess) -> None:
+    async def strike(process: SimProcess) -> None:
         await world.kill(process)
         world.revive()
 
@@ -94,7 +94,7 @@ def freeze(world: SimulatedWorld) -> Undo | None:
     return lambda: thaw(world, process)
 
 
-def thaw(world: SimulatedWorld, process: ControllerProcess) -> None:
+def thaw(world: SimulatedWorld, process: SimProcess) -> None:
     process.clock.running.set()
     world.thawed_at = world.mono
     world.note(trace.ControllerEvent(at=world.mono, holder=process.holder, what="thawed"))
@@ -133,7 +133,7 @@ def controller_frozen_before_it_sends(world: SimulatedWorld) -> Undo:
     stale when it wakes up.
     """
 
-    async def succeed(process: ControllerProcess) -> None:
+    async def succeed(process: SimProcess) -> None:
         world.note(trace.ControllerEvent(at=world.mono, holder=process.holder, what="frozen"))
         world.boot()
 

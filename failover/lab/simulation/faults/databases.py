@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.controller_processes import ControllerProcess
+from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.databases.people import clone_by_hand, conditions_now, request_of
 from failover.lab.simulation.databases.truth import SimDatabase
 from failover.lab.simulation.fault_layers import Undo
@@ -224,7 +224,7 @@ def controller_killed_in_a_move(world: SimulatedWorld) -> Undo:
 def controller_frozen_in_a_move(world: SimulatedWorld) -> Undo:
     """Another one takes over."""
 
-    async def succeed(process: ControllerProcess) -> None:
+    async def succeed(process: SimProcess) -> None:
         world.note(trace.ControllerEvent(at=world.mono, holder=process.holder, what="frozen"))
         world.boot()
 

@@ -22,7 +22,7 @@ from failover.lab.simulation.manifest_folder import (
 from failover.lab.simulation.simulated_operators import end_of_run
 from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.objects import Address
+from failover.lab.twins.objects import ApiPath
 from failover.model.journal import RunState
 from failover.model.objects import ObjectRef
 
@@ -222,6 +222,6 @@ def object_refused(world: SimulatedWorld) -> Undo:
 def write_as_other(cluster: SimCluster, ref: ObjectRef, method: str, body: dict[str, Any]) -> dict[str, Any]:
     """Change an object as another client."""
     group, plural, namespace, name = key_of(ref)
-    address = Address(group, plural, namespace, name, {"fieldManager": OTHER})
+    address = ApiPath(group, plural, namespace, name, {"fieldManager": OTHER})
     cluster.disturb()
     return cluster.objects.write(address, method, MERGE, body)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover.controller.policy_watcher import PolicySource
-from failover.lab.simulation.controller_processes import ControllerProcess
+from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.fleet import edit_policy
 from failover.lab.simulation.world import SimulatedWorld
@@ -115,7 +115,7 @@ async def push_file(world: SimulatedWorld, text: str) -> Undo:
     return lambda: show(())
 
 
-async def apply_policy(processes: Sequence[ControllerProcess], policy: Policy) -> None:
+async def apply_policy(processes: Sequence[SimProcess], policy: Policy) -> None:
     """Give the policy to each of these controllers that runs and is not frozen."""
     for process in processes:
         if process.alive and process.controller is not None and process.clock.running.is_set():

@@ -17,7 +17,7 @@ class Failures(NamedTuple):
     no_writer: float = 0.0
 
 
-class Endpoint(NamedTuple):
+class ServedPlace(NamedTuple):
     """One application in one cluster.
 
     `answers`: the share of requests that get through without an error; 0 if the cluster is down.
@@ -30,7 +30,7 @@ class Endpoint(NamedTuple):
     writes: bool = True
 
 
-def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, Endpoint]) -> Failures:
+def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, ServedPlace]) -> Failures:
     """The shares of an application's requests that fail, by cause. For example, a third goes to a dead cluster: 33 % fail."""
     dead = errors = overload = no_writer = 0.0
     for name, share in shares.items():
@@ -69,7 +69,7 @@ class Second(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change:
+class JudgedChange:
     """A change by the controller, with the share of requests that would fail just before and just after it.
 
     `accepted`: the policy orders this shedding, or a person overrode the capacity floor.
@@ -85,7 +85,7 @@ class Change:
 
 
 @dataclass(slots=True, kw_only=True)
-class Trouble:
+class PageableFault:
     """A fault that a person could be paged for. `ended`: None while it lasts, and for one that is over at once, such as a crash."""
 
     name: str
@@ -93,7 +93,7 @@ class Trouble:
     ended: float | None = None
 
 
-class Replicas(NamedTuple):
+class WorkloadCounts(NamedTuple):
     """A workload in one cluster. `limits`: its autoscaler's minimum and maximum."""
 
     wanted: int
@@ -101,15 +101,15 @@ class Replicas(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Fleet:
+class JudgedFleet:
     """The replicas and DNS names of a fleet. `replicas`: by workload and cluster. `published`: the clusters in each application's name."""
 
-    replicas: Mapping[str, Mapping[str, Replicas]]
+    replicas: Mapping[str, Mapping[str, WorkloadCounts]]
     published: Mapping[str, frozenset[str]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ending:
+class BeforeAndAfter:
     """The fleet before the first fault, and after all faults have ended and a person has typed what `status` offers.
 
     * `set_by_others`: (workload, cluster, number) of each change by a person or another tool.
@@ -119,8 +119,8 @@ class Ending:
     * `lost_writes`: how many acknowledged writes the database's writer lacks.
     """
 
-    first: Fleet
-    last: Fleet
+    first: JudgedFleet
+    last: JudgedFleet
     set_by_others: frozenset[tuple[str, str, int]] = frozenset()
     divided_anew: frozenset[str] = frozenset()
     unlisted: frozenset[tuple[str, str]] = frozenset()
@@ -129,7 +129,7 @@ class Ending:
 
 
 @dataclass(slots=True, kw_only=True)
-class Record:
+class JudgeRecord:
     """Everything that the judge knows.
 
     * `commands`: when the controller accepted a person's command that changes something.
@@ -139,9 +139,9 @@ class Record:
 
     ttl_s: Mapping[str, int]
     seconds: list[Second] = field(default_factory=list)
-    changes: list[Change] = field(default_factory=list)
+    changes: list[JudgedChange] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)
-    troubles: list[Trouble] = field(default_factory=list)
+    troubles: list[PageableFault] = field(default_factory=list)
     loss_accepted_at: float = float("inf")
     second_writer_accepted_at: float = float("inf")
-    ending: Ending | None = None
+    ending: BeforeAndAfter | None = None

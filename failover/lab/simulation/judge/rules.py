@@ -1,4 +1,4 @@
-"""The judge's rules. Each reads a `Record` and yields findings. docs/simulation.md lists them."""
+"""The judge's rules. Each reads a `JudgeRecord` and yields findings. docs/simulation.md lists them."""
 
 from bisect import bisect_left
 from collections import Counter
@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from failover.lab.simulation.findings import Harm, Violation
 
-from .record import Ending, Failures, Record, Replicas, Second
+from .record import BeforeAndAfter, Failures, JudgeRecord, Second, WorkloadCounts
 
 FAILING = 0.05
 """Clients fail from this share of an application's requests."""
@@ -27,7 +27,7 @@ AFTERMATH_S = 60.0
 ANSWERED_S = 20.0
 """A page that ends so soon after a person's command has needed that person."""
 
-Rule = Callable[[Record], Iterable[Violation]]
+JudgeRule = Callable[[JudgeRecord], Iterable[Violation]]
 
 
 def _finding(invariant: str, rule: str, harm: Harm, at: float, sentence: str) -> Violation:
@@ -71,7 +71,7 @@ def _describe(seconds: Sequence[Second], application: str) -> str:
     return f"{sum(shares):.0%} of the requests of {application} fail ({cause}) for {len(seconds)} s, under {word}"
 
 
-def _too_long(record: Record, flags: Iterable[bool]) -> Iterator[tuple[Harm, list[Second]]]:
+def _too_long(record: JudgeRecord, flags: Iterable[bool]) -> Iterator[tuple[Harm, list[Second]]]:
     """The stretches that last longer than detection takes."""
     for stretch in _stretches(flags):
         if len(stretch) > DETECTION_S:
@@ -79,7 +79,7 @@ def _too_long(record: Record, flags: Iterable[bool]) -> Iterator[tuple[Harm, lis
             yield Harm.LESSER if barely else Harm.CLIENTS, record.seconds[stretch.start : stretch.stop]
 
 
-def unpaged(record: Record) -> Iterator[Violation]:
+def unpaged(record: JudgeRecord) -> Iterator[Violation]:
     """Clients fail, or the database has two writers, and nothing pages."""
     quiet = [(one, not paged) for one, paged in zip(record.seconds, _paged(record.seconds), strict=True)]
     for application in record.ttl_s:
@@ -93,7 +93,7 @@ def unpaged(record: Record) -> Iterator[Violation]:
         yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
 
 
-def untrue_ok(record: Record) -> Iterator[Violation]:
+def untrue_ok(record: JudgeRecord) -> Iterator[Violation]:
     """`status` says OK while clients fail."""
     for application in record.ttl_s:
         untrue = (one.word == "OK" and _fails(one, application) for one in record.seconds)
@@ -101,7 +101,7 @@ def untrue_ok(record: Record) -> Iterator[Violation]:
             yield _finding("I43", "untrue-ok", harm, seconds[0].at, _describe(seconds, application))
 
 
-def harm_by_our_change(record: Record) -> Iterator[Violation]:
+def harm_by_our_change(record: JudgeRecord) -> Iterator[Violation]:
     """A change of the controller makes more requests fail, and that lasts. Each run is reported once."""
     times, reported = [one.at for one in record.seconds], set()
     for change in record.changes:
@@ -119,7 +119,7 @@ def harm_by_our_change(record: Record) -> Iterator[Violation]:
             yield _finding("I56", "harm", Harm.CLIENTS, change.at, sentence)
 
 
-def needless_page(record: Record) -> Iterator[Violation]:
+def needless_page(record: JudgeRecord) -> Iterator[Violation]:
     """A page ends by itself, although no client failed and nothing was broken."""
     seconds = record.seconds
     for page in sorted({page for one in seconds for page in one.pages}):
@@ -129,7 +129,7 @@ def needless_page(record: Record) -> Iterator[Violation]:
                 yield _finding("I45", "needless-page", Harm.CLIENTS, seconds[stretch.start].at, sentence)
 
 
-def _had_cause(record: Record, stretch: range) -> bool:
+def _had_cause(record: JudgeRecord, stretch: range) -> bool:
     began, ended = record.seconds[stretch.start].at, record.seconds[stretch.stop - 1].at
     lately = record.seconds[max(0, stretch.start - SCRAPE_S) : stretch.stop]
     return (
@@ -143,7 +143,7 @@ def _had_cause(record: Record, stretch: range) -> bool:
     )
 
 
-def second_writer(record: Record) -> Iterator[Violation]:
+def second_writer(record: JudgeRecord) -> Iterator[Violation]:
     """Two members of the database take writes, and neither the policy nor a person has accepted that."""
     for one in record.seconds:
         if len(one.writers) > 1 and one.at < record.second_writer_accepted_at:
@@ -152,7 +152,7 @@ def second_writer(record: Record) -> Iterator[Violation]:
             return
 
 
-def wrong_ending(record: Record) -> Iterator[Violation]:
+def wrong_ending(record: JudgeRecord) -> Iterator[Violation]:
     """The fleet has settled, and a page is open, a client fails, a write is missing, or something differs from the start."""
     if record.ending is None:
         return
@@ -173,7 +173,7 @@ def wrong_ending(record: Record) -> Iterator[Violation]:
         yield _finding("I44", "differs-in-the-end", Harm.LESSER, last.at, f"{sentence}, under {last.word}")
 
 
-def _other_replicas(ending: Ending) -> Iterator[str]:
+def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
     for workload, first in ending.first.replicas.items():
         last = ending.last.replicas.get(workload, {})
         before = {name: one.wanted for name, one in first.items()}
@@ -196,25 +196,25 @@ def _other_replicas(ending: Ending) -> Iterator[str]:
             yield f"{workload} ends as {after}, and began as {before}"
 
 
-def _opened_by_others(ending: Ending) -> set[str]:
+def _opened_by_others(ending: BeforeAndAfter) -> set[str]:
     """The clusters in which a person's number of one part stands. The other parts need a replica there, or its clients fail."""
     return {
         name
         for workload, name, number in ending.set_by_others
         if number and workload in ending.together
-        if ending.last.replicas.get(workload, {}).get(name, Replicas(0)).wanted == number
+        if ending.last.replicas.get(workload, {}).get(name, WorkloadCounts(0)).wanted == number
     }
 
 
-def _other_names(ending: Ending) -> Iterator[str]:
+def _other_names(ending: BeforeAndAfter) -> Iterator[str]:
     for application, first in ending.first.published.items():
         gone = first - ending.last.published[application]
         if lacking := sorted(name for name in gone if (application, name) not in ending.unlisted):
             yield f"in the end the name of {application} lacks {', '.join(lacking)}"
 
 
-OF_PAGES_AND_STATUS: tuple[Rule, ...] = (unpaged, untrue_ok)
-RULES: tuple[Rule, ...] = (
+OF_PAGES_AND_STATUS: tuple[JudgeRule, ...] = (unpaged, untrue_ok)
+RULES: tuple[JudgeRule, ...] = (
     second_writer,
     *OF_PAGES_AND_STATUS,
     harm_by_our_change,
@@ -225,12 +225,12 @@ INVARIANTS = frozenset({"I43", "I44", "I45", "I48", "I49", "I56"})
 """The invariants that the findings name."""
 
 
-def judge(record: Record, rules: Sequence[Rule] = RULES) -> list[Violation]:
+def judge(record: JudgeRecord, rules: Sequence[JudgeRule] = RULES) -> list[Violation]:
     """All findings about a fleet."""
     return [finding for rule in rules for finding in rule(record)]
 
 
-def timeline(record: Record) -> Iterator[str]:
+def timeline(record: JudgeRecord) -> Iterator[str]:
     """Lines for the log of a seed: one whenever the failures, the headline or the pages change."""
     before = ""
     for one in record.seconds:

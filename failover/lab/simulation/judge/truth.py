@@ -13,7 +13,7 @@ from failover.model.observation import Outcome, Signal
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordSet
 
-from .record import FOREIGN, NO_ADDRESS, Endpoint, Fleet, Replicas
+from .record import FOREIGN, NO_ADDRESS, JudgedFleet, ServedPlace, WorkloadCounts
 
 
 def _spread(world: TrueState, found: RecordSet | None) -> dict[str, float]:
@@ -74,16 +74,16 @@ def _ready(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:
     return min(workload.wanted, workload.ready + due)
 
 
-def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, Endpoint]:
+def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, ServedPlace]:
     """For each cluster: whether the application answers there, its capacity, and whether it reaches a database writer."""
-    ref, found = MAIN_WORKLOADS[application], dict[str, Endpoint]()
+    ref, found = MAIN_WORKLOADS[application], dict[str, ServedPlace]()
     parts = world.parts if ref in world.parts else ()
     writing = _clusters_that_write(world, application)
     for name in world.clusters:
         path = world._outcome_of_path(name, application, Signal.DATA_PLANE)
         answers = 0.0 if world.is_dead(name) or path is not Outcome.OK else 1.0 - world.gray_share(name)
         ready = _ready(world, name, ref) if all(_ready(world, name, part) for part in parts) else 0
-        found[name] = Endpoint(
+        found[name] = ServedPlace(
             answers, CARRIES * ready / demand if demand else float(bool(ready)), name in writing
         )
     return found
@@ -108,16 +108,16 @@ def _clusters_that_write(world: TrueState, application: str) -> set[ClusterName]
     return {name for name in world.clusters if world.region_of(name) in regions}
 
 
-def fleet_of(world: TrueState) -> Fleet:
+def fleet_of(world: TrueState) -> JudgedFleet:
     """The replicas of every workload and the clusters in every DNS name, as they are now."""
-    replicas: dict[str, dict[str, Replicas]] = {}
+    replicas: dict[str, dict[str, WorkloadCounts]] = {}
     for name, cluster in world.clusters.items():
         for ref, one in cluster.workloads.items():
             limits = (one.autoscaler.min_replicas, one.autoscaler.max_replicas) if one.autoscaler else None
-            replicas.setdefault(ref.name, {})[name] = Replicas(one.wanted, limits)
+            replicas.setdefault(ref.name, {})[name] = WorkloadCounts(one.wanted, limits)
     current = [world.zones[ZONE].current]
     published = {
         application: frozenset(shares_of(world, application, current)) - {FOREIGN, NO_ADDRESS}
         for application in MAIN_WORKLOADS
     }
-    return Fleet(replicas=replicas, published=published)
+    return JudgedFleet(replicas=replicas, published=published)

@@ -22,7 +22,16 @@ from failover.status.condition import Rank, Severity
 from failover.status.headline import WORDS
 
 from . import truth
-from .record import Change, Ending, Endpoint, Fleet, Record, Second, Trouble, failures_of
+from .record import (
+    BeforeAndAfter,
+    JudgedChange,
+    JudgedFleet,
+    JudgeRecord,
+    PageableFault,
+    Second,
+    ServedPlace,
+    failures_of,
+)
 from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
 
 ON_PURPOSE = ("people", "edits")
@@ -49,12 +58,12 @@ class Witness:
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         self._world, self._runs = world, runs
-        self.record = Record(ttl_s={name: world.ttl_s(name) for name in MAIN_WORKLOADS})
+        self.record = JudgeRecord(ttl_s={name: world.ttl_s(name) for name in MAIN_WORKLOADS})
         self._resolvers = {name: Resolvers[str](ttl_s) for name, ttl_s in self.record.ttl_s.items()}
         self._demands = {name: deque[float](maxlen=ttl_s + 1) for name, ttl_s in self.record.ttl_s.items()}
-        self._endpoints: dict[str, dict[str, Endpoint]] = {}
+        self._endpoints: dict[str, dict[str, ServedPlace]] = {}
         self._zone_versions = deque([world.zones[ZONE].current], maxlen=2)
-        self._first: Fleet | None = None
+        self._first: JudgedFleet | None = None
         self._rebalanced = False
         self._moved_for_balance: set[str] = set()
 
@@ -133,7 +142,7 @@ class Witness:
     def _note_trouble(self, name: str, *, on: bool) -> None:
         troubles = self.record.troubles
         if on:
-            troubles.append(Trouble(name=name, began=self._world.mono))
+            troubles.append(PageableFault(name=name, began=self._world.mono))
         elif lasting := [one for one in troubles if one.name == name and one.ended is None]:
             lasting[-1].ended = self._world.mono
 
@@ -175,7 +184,7 @@ class Witness:
                 continue
             sheds = event.kind == "scale" and run is not None and self._may_shed(name, run.plan.run_kind)
             self.record.changes.append(
-                Change(
+                JudgedChange(
                     at=event.at,
                     application=name,
                     what=what,
@@ -215,7 +224,7 @@ class Witness:
             if not manager.startswith(("failover", MANAGER))
         )
 
-    def _ending(self) -> Ending:
+    def _ending(self) -> BeforeAndAfter:
         world, first, last = self._world, self._first, truth.fleet_of(self._world)
         assert first is not None
         set_by_others = self._set_by_others()
@@ -229,7 +238,7 @@ class Witness:
             if database.beside:  # `shop` follows the writer, which the oracle of I44 checks
                 divided_anew.add(WEB.name)
                 first = replace(first, published={"ledger": first.published["ledger"]})
-        return Ending(
+        return BeforeAndAfter(
             first=first,
             last=last,
             set_by_others=set_by_others,

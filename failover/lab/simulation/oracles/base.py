@@ -150,7 +150,7 @@ class TrackedRun:
         return self.automatic and self.plan.run_kind in UNPLANNED
 
 
-Key = tuple[str, str, str, str]
+SeriesId = tuple[str, str, str, str]
 """Vantage, cluster, application, signal."""
 
 
@@ -161,7 +161,7 @@ class ObservationLog:
     REMEMBERED_S = 630.0
 
     def __init__(self) -> None:
-        self._heard: defaultdict[str, defaultdict[Key, list[trace.ObservationReceived]]] = defaultdict(
+        self._heard: defaultdict[str, defaultdict[SeriesId, list[trace.ObservationReceived]]] = defaultdict(
             lambda: defaultdict(list)
         )
         self.by_id: dict[str, trace.ObservationReceived] = {}
@@ -187,10 +187,10 @@ class ObservationLog:
             while probes and event.at - probes[0][0] > self.REMEMBERED_S:
                 probes.popleft()
 
-    def of(self, holder: str) -> Mapping[Key, list[trace.ObservationReceived]]:
+    def of(self, holder: str) -> Mapping[SeriesId, list[trace.ObservationReceived]]:
         return self._heard.get(holder, {})
 
-    def series(self, holder: str, key: Key) -> list[trace.ObservationReceived]:
+    def series(self, holder: str, key: SeriesId) -> list[trace.ObservationReceived]:
         return self.of(holder).get(key, [])
 
 

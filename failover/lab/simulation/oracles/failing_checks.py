@@ -12,7 +12,7 @@ from failover.model.records import RecordSet
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
 
 PLANNED_MOVES = (RunKind.DRAIN, RunKind.FAILBACK, RunKind.REBALANCE, RunKind.SYNC, RunKind.SWITCH)
-Shares = defaultdict[str, Fraction]
+SummedShares = defaultdict[str, Fraction]
 """By cluster: its share of the clients of one DNS name."""
 
 
@@ -23,7 +23,7 @@ class NoClientsToFailingClusters(Oracle):
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
-        self.first: dict[tuple[str, str], Shares] = {}
+        self.first: dict[tuple[str, str], SummedShares] = {}
         """By run and DNS name: the shares before its first change. A later stage may give back what an earlier one took."""
 
     def see(self, event: trace.Event) -> None:
@@ -60,8 +60,8 @@ class NoClientsToFailingClusters(Oracle):
         planned = run.plan.run_kind in PLANNED_MOVES
         return planned and "failing-check" not in run.plan.overrides and not follows
 
-    def _shares(self, held: RecordSet) -> Shares:
-        found: Shares = defaultdict(Fraction)
+    def _shares(self, held: RecordSet) -> SummedShares:
+        found: SummedShares = defaultdict(Fraction)
         for value, share in held.shares().items():
             found[self.world.cluster_at(value) or ""] += share
         return found

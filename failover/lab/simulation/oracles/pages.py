@@ -9,7 +9,7 @@ from failover.lab.simulation.fleet import PAGER
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.fence_copies import CopyKey
 from failover.model.ids import ClusterName
-from failover.model.notifier import Event
+from failover.model.notifier import MessageEvent
 from failover.model.verdict import VerdictKind
 from failover.paging.open_pages import keepers_of_pages, page_copy_in
 from failover.status.condition import Severity
@@ -118,7 +118,7 @@ class PagesArrive(Oracle):
         world, fired = self.world, set[tuple[str, str]]()
         for one in world.receivers.received:
             place = (one.notifier, _short(one.message.key))
-            if one.message.event is Event.FIRING:
+            if one.message.event is MessageEvent.FIRING:
                 fired.add(place)
             else:
                 self.must(place in fired, one.at, f"{place[1]} was resolved at {place[0]} before it was sent")

@@ -25,7 +25,7 @@ from .intended import after_commands
 
 NO_PERSON = ("failover", MANAGER, RESTORED)
 """The changes of failover, of an autoscaler, and of a restore from a backup."""
-Division = dict[ClusterName, set[int]]
+AllowedCounts = dict[ClusterName, set[int]]
 """The numbers at which each cluster may rest. There are several where no evidence shows that a person chose a number."""
 
 
@@ -84,7 +84,7 @@ class RestingOracle(Oracle, ABC):
         )
         return sorted(found)
 
-    def division(self, ref: WorkloadRef) -> Division:
+    def division(self, ref: WorkloadRef) -> AllowedCounts:
         """A person's number replaces the baseline. The former one may stay in the cases that docs/placement.md names."""
         found = {name: {number} for name, number in self.began[ref].items()}
         ever = {name: set(numbers) for name, numbers in found.items()}
@@ -199,7 +199,7 @@ class RestingDivision(RestingOracle):
             for name, numbers in list(self._wrong(ref).items())[:1]
         ]
 
-    def _wrong(self, ref: WorkloadRef) -> Division:
+    def _wrong(self, ref: WorkloadRef) -> AllowedCounts:
         return {
             name: some
             for name, some in self.division(ref).items()

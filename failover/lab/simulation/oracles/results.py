@@ -8,7 +8,7 @@ from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.deletion import CLAIM
 from failover.model.ids import ClusterName
-from failover.model.objects import ObjectRef, Standing
+from failover.model.objects import ObjectRef, ObjectStanding
 from failover.model.plan import RunKind
 
 from .base import Oracle, Runs
@@ -68,8 +68,10 @@ class ZeroMeansReached(Oracle):
 
     def _check_objects(self, event: trace.CommandSucceeded, what: str) -> None:
         folder, rows = event.command.folder, [row for part in event.plan.applications for row in part.objects]
-        silent = {row.cluster for row in rows if row.standing in (Standing.OWED, Standing.UNKNOWN)}
-        owed = {row.cluster for row in rows if row.standing is Standing.OWED}
+        silent = {
+            row.cluster for row in rows if row.standing in (ObjectStanding.OWED, ObjectStanding.UNKNOWN)
+        }
+        owed = {row.cluster for row in rows if row.standing is ObjectStanding.OWED}
         self.must(owed != set(self.world.clusters), event.at, f"{what}, and no cluster got it")
         staying = {(row.cluster, row.object) for row in rows if not row.applied and row.detail}
         if folder is None:

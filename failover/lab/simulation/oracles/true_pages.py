@@ -8,7 +8,7 @@ from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BATCH, BOOKS, MAIN_WORKLOADS, WRITER_CLUSTERS
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.journal import RunClosed, RunState
-from failover.model.notifier import Event, Message
+from failover.model.notifier import Message, MessageEvent
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import RunKind
 from failover.model.policy import Mode
@@ -28,7 +28,7 @@ LEFT_TO_PEOPLE = frozenset(
 
 
 def _is_page(message: Message) -> bool:
-    return message.event is Event.FIRING and message.severity == "page"
+    return message.event is MessageEvent.FIRING and message.severity == "page"
 
 
 class PagesAreTrue(Oracle):

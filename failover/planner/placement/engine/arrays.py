@@ -16,7 +16,13 @@ import numpy as np
 import numpy.typing as npt
 
 from failover.model.policy import OnShortage
-from failover.planner.placement.engine.problem import Choice, Demand, Problem, Site, Strategy
+from failover.planner.placement.engine.problem import (
+    Choice,
+    EngineDemand,
+    EngineProblem,
+    EngineSite,
+    EngineStrategy,
+)
 
 Ints = npt.NDArray[np.int64]
 Floats = npt.NDArray[np.float64]
@@ -26,16 +32,16 @@ Rows = npt.NDArray[np.int32]
 PRICE_MAX = 1e100
 """Higher prices count as this, so that sums stay finite."""
 NO_MAXIMUM = np.iinfo(np.int32).max
-STRATEGIES = tuple(Strategy)
+STRATEGIES = tuple(EngineStrategy)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Prepared:
     """Everything about a problem that no plan changes. For D, S, R and P see the top of this module."""
 
-    problem: Problem
-    sites: tuple[Site, ...]
-    demands: tuple[Demand, ...]
+    problem: EngineProblem
+    sites: tuple[EngineSite, ...]
+    demands: tuple[EngineDemand, ...]
     resources: tuple[str, ...]
     site_index: dict[str, int]  # by name
     demand_index: dict[str, int]  # by key
@@ -93,7 +99,7 @@ class Prepared:
         return at if at < rows.stop and self.site[at] == site else None
 
 
-def prepare(problem: Problem) -> Prepared:
+def prepare(problem: EngineProblem) -> Prepared:
     """Builds the arrays, reading every object once. Ignores sites that the rules name and the problem lacks."""
     sites = tuple(sorted(problem.sites, key=lambda site: (sorted(site.domains.items()), site.name)))
     site_index = {site.name: index for index, site in enumerate(sites)}
@@ -170,7 +176,7 @@ def prepare(problem: Problem) -> Prepared:
     )
 
 
-def _pending(demands: Sequence[Demand], site_index: Mapping[str, int], site: Rows, start: Ints) -> Rows:
+def _pending(demands: Sequence[EngineDemand], site_index: Mapping[str, int], site: Rows, start: Ints) -> Rows:
     found = np.zeros_like(site)
     for index, demand in enumerate(demands):
         for name, count in demand.pending.items() if demand.pending else ():
@@ -194,7 +200,7 @@ def _of_demands(ufunc: np.ufunc, values: npt.NDArray[Any], start: Ints) -> npt.N
     return found
 
 
-def _resources(sites: Iterable[Site], demands: Iterable[Demand]) -> tuple[str, ...]:
+def _resources(sites: Iterable[EngineSite], demands: Iterable[EngineDemand]) -> tuple[str, ...]:
     names: set[str] = set()
     for demand in demands:
         names.update(demand.request)
@@ -207,7 +213,7 @@ def _table(quantities: Sequence[Mapping[str, int]], resources: tuple[str, ...]) 
     return np.array(columns, dtype=np.int64).reshape(len(resources), len(quantities)).T.copy()
 
 
-def _freed(demands: Sequence[Demand], request: Ints, resources: tuple[str, ...]) -> Ints:
+def _freed(demands: Sequence[EngineDemand], request: Ints, resources: tuple[str, ...]) -> Ints:
     """At most the request, so that a replica put back always fits again."""
     if all(demand.freed is None for demand in demands):
         return request
@@ -217,7 +223,7 @@ def _freed(demands: Sequence[Demand], request: Ints, resources: tuple[str, ...])
     )
 
 
-def _prices(sites: Sequence[Site], resources: tuple[str, ...]) -> Floats:
+def _prices(sites: Sequence[EngineSite], resources: tuple[str, ...]) -> Floats:
     """Negative and infinite prices count as 0; `validation` reports them."""
     table = np.array([[site.price.get(name, 0.0) for name in resources] for site in sites], dtype=np.float64)
     table = table.reshape(len(sites), len(resources))
@@ -271,7 +277,7 @@ class _RuleSites:
         return found
 
 
-def _gather_rows(demands: tuple[Demand, ...], site_index: Mapping[str, int]) -> _Gathered:
+def _gather_rows(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]) -> _Gathered:
     """Takes the rules of a demand by their first site, so that rows are nearly sorted from the start."""
     choices = [choice for demand in demands for choice in demand.rules.choices]
     number = np.array([len(demand.rules.choices) for demand in demands], dtype=np.int64)
@@ -321,7 +327,7 @@ _Columns = tuple[npt.NDArray[np.float32], Rows, Rows, npt.NDArray[np.int32], Row
 """`weight`, `minimum`, `maximum`, `group`, and `aided` where any differs from `maximum`."""
 
 
-def _running(demands: tuple[Demand, ...], site_index: Mapping[str, int]) -> tuple[Ints, Ints, Ints]:
+def _running(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]) -> tuple[Ints, Ints, Ints]:
     """(demand, site, replicas) of everything that runs at a site of the problem, as flat arrays: a big fleet has millions."""
     counts = [len(one.current) for one in demands]
     total = sum(counts)
@@ -335,7 +341,11 @@ def _running(demands: tuple[Demand, ...], site_index: Mapping[str, int]) -> tupl
 
 
 def _with_current(
-    demands: tuple[Demand, ...], site_index: Mapping[str, int], demand: Rows, site: Rows, columns: _Columns
+    demands: tuple[EngineDemand, ...],
+    site_index: Mapping[str, int],
+    demand: Rows,
+    site: Rows,
+    columns: _Columns,
 ) -> _Gathered:
     """Adds running replicas to the rows, and a row for each site that runs some without being named by the rules."""
     weight, minimum, maximum, group, aided = columns

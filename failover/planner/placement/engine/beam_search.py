@@ -19,12 +19,12 @@ import numpy as np
 
 from failover.planner.placement.engine import linear_program
 from failover.planner.placement.engine.arrays import STRATEGIES, Bools, Floats, Ints, Rows
-from failover.planner.placement.engine.problem import Strategy
+from failover.planner.placement.engine.problem import EngineStrategy
 from failover.planner.placement.engine.repair import Repair, SiteIndex
 from failover.planner.placement.engine.spread import Spreads
-from failover.planner.placement.engine.state import State, missing_by_tier
+from failover.planner.placement.engine.state import EngineState, missing_by_tier
 
-PACK = STRATEGIES.index(Strategy.PACK)
+PACK = STRATEGIES.index(EngineStrategy.PACK)
 WORK = 100_000_000
 """Limit on multiplications in the programs' dense systems, plus `WORK_EACH` for each program: one or two seconds."""
 WORK_EACH = 300_000
@@ -48,7 +48,7 @@ ORDERS = 4
 class Repack:
     """One search. `weight` [P], `size` [D]: as in the plan. `movable` [D]: demands whose replicas may move one by one."""
 
-    state: State
+    state: EngineState
     spreads: Spreads
     index: SiteIndex
     weight: Floats
@@ -128,7 +128,7 @@ class Repack:
         chosen: Ints = order[score[order] > 0]
         return chosen
 
-    def _stripped(self, state: State, sites: Ints) -> State:
+    def _stripped(self, state: EngineState, sites: Ints) -> EngineState:
         """A copy that takes replicas at these sites only, without the movable ones that this plan placed there."""
         prepared, stripped = state.prepared, state.copy()
         stripped.takes = np.zeros(len(prepared.sites), dtype=bool)
@@ -139,12 +139,12 @@ class Repack:
         stripped.take_away(rows, removed[rows])
         return stripped
 
-    def _read(self, state: State) -> linear_program.Program | None:
+    def _read(self, state: EngineState) -> linear_program.Program | None:
         demands = np.flatnonzero((state.missing > 0) & self.movable)
         self.work -= len(demands) * (int(state.takes.sum()) * state.free.shape[1]) ** 2 + WORK_EACH
         return linear_program.read(state, self.spreads, self.weight, demands)
 
-    def _pack(self, state: State) -> None:
+    def _pack(self, state: EngineState) -> None:
         """Packs one site after the other."""
         prepared = state.prepared
         order, deviation = int(next(self._draw) * ORDERS), DEVIATIONS[int(next(self._draw) * len(DEVIATIONS))]
@@ -169,7 +169,7 @@ class Repack:
             )
             state.accept(rows, _fill(mix))
 
-    def _mend(self, state: State) -> None:
+    def _mend(self, state: EngineState) -> None:
         """Sites packed last had to take the rest, so try to place what is left by single moves."""
         prepared = state.prepared
         repair = Repair(
@@ -223,7 +223,7 @@ def _fill(mix: _Mix) -> Ints:
     return best
 
 
-def _turn(answer: linear_program.Answer, site: Ints | Rows, sites: int, order: int) -> Floats:
+def _turn(answer: linear_program.Relaxation, site: Ints | Rows, sites: int, order: int) -> Floats:
     """[S]: sort key of the sites, smallest first. By `order`: fewest replicas, most replicas, most rounding, or
     highest price first.
     """
@@ -237,7 +237,7 @@ def _turn(answer: linear_program.Answer, site: Ints | Rows, sites: int, order: i
     return -turn if order == 1 else turn
 
 
-def _neighbours(state: State, weight: Floats) -> Ints:
+def _neighbours(state: EngineState, weight: Floats) -> Ints:
     """[S, S]: how many demands may run at both sites."""
     prepared = state.prepared
     may = np.zeros((len(prepared.demands), len(prepared.sites)), dtype=np.int64)

@@ -11,7 +11,7 @@ import numpy as np
 from failover.planner.placement.engine.arrays import Bools, Floats, Ints, Rows
 from failover.planner.placement.engine.repair import SiteIndex
 from failover.planner.placement.engine.spread import NO_BOUND, Spreads, SpreadTable, percent_of
-from failover.planner.placement.engine.state import State, rows_of_demands
+from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 SWEEPS = 20
 """Measured on sixty small fleets: 2.0 % above the lowest possible cost with 6 sweeps, 1.7 % with 20."""
@@ -20,7 +20,7 @@ EXCHANGES_ROWS_MAX = 60_000
 GAIN_MIN = 1e-9
 
 
-def cheapen(state: State, spreads: Spreads, index: SiteIndex, demands: Ints) -> None:
+def cheapen(state: EngineState, spreads: Spreads, index: SiteIndex, demands: Ints) -> None:
     """Lower the cost of these demands. No replica loses its place."""
     prepared = state.prepared
     if not len(demands) or not (state.held > state.kept).any():
@@ -43,7 +43,7 @@ def cheapen(state: State, spreads: Spreads, index: SiteIndex, demands: Ints) -> 
 class Keeps:
     """Checks that moves respect groups and spreads."""
 
-    def __init__(self, state: State, spreads: Spreads) -> None:
+    def __init__(self, state: EngineState, spreads: Spreads) -> None:
         self._state, self._spreads = state, spreads
         self._held: list[Ints] = [table.held(state) for table in spreads.tables]
         self._bound: list[Ints] = [
@@ -125,7 +125,7 @@ class Keeps:
             np.add.at(held, table.slot[targets[inside]], numbers[inside])
 
 
-def _bounds(state: State, table: SpreadTable, position: int) -> Ints:
+def _bounds(state: EngineState, table: SpreadTable, position: int) -> Ints:
     """The limit of each domain, for the replicas that are placed, not for those wanted."""
     prepared = state.prepared
     bound = table.bound.copy()
@@ -138,7 +138,9 @@ def _bounds(state: State, table: SpreadTable, position: int) -> Ints:
     return bound
 
 
-def _move_down(state: State, keeps: Keeps, rows: Ints, offset: Ints, table: Floats, *, crosses: bool) -> int:
+def _move_down(
+    state: EngineState, keeps: Keeps, rows: Ints, offset: Ints, table: Floats, *, crosses: bool
+) -> int:
     """Move the dearest movable replicas of every part to its cheapest site with room, all parts at once.
 
     `crosses`: a move may change the spread domain.
@@ -187,7 +189,7 @@ def _first_row(rows: Ints, owner: Ints, chosen: np.ndarray, owners: Ints) -> Int
     return found
 
 
-def _exchange(state: State, keeps: Keeps, index: SiteIndex, rows: Ints, table: Floats) -> int:
+def _exchange(state: EngineState, keeps: Keeps, index: SiteIndex, rows: Ints, table: Floats) -> int:
     """Exchange a replica of one demand with one of another at a different site, if that is cheaper in sum and both fit."""
     prepared = state.prepared
     site_row = {(int(prepared.demand[row]), int(prepared.site[row])): int(row) for row in rows.tolist()}
@@ -225,7 +227,7 @@ def _exchange(state: State, keeps: Keeps, index: SiteIndex, rows: Ints, table: F
 
 
 def _partner(
-    state: State,
+    state: EngineState,
     keeps: Keeps,
     index: SiteIndex,
     site_row: dict[tuple[int, int], int],

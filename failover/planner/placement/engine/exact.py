@@ -9,17 +9,17 @@ from itertools import groupby, product
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Prepared
-from failover.planner.placement.engine.state import State
+from failover.planner.placement.engine.state import EngineState
 
 SITES_MAX = 2
 STATES_MAX = 1500
 OPTIONS_MAX = 300
 
-Rest = tuple[int, ...]
-Choice = tuple[tuple[int, int], ...]
+FreeAmounts = tuple[int, ...]
+RowCounts = tuple[tuple[int, int], ...]
 
 
-def may_apply(state: State) -> bool:
+def may_apply(state: EngineState) -> bool:
     """Only capacity, allowed sites and maximums limit the placement."""
     prepared = state.prepared
     return bool(
@@ -31,12 +31,12 @@ def may_apply(state: State) -> bool:
     )
 
 
-def place_exactly(state: State, before: State) -> None:
+def place_exactly(state: EngineState, before: EngineState) -> None:
     """Replace what was placed since `before` by the best placement, if that is better and the search stays small."""
     prepared = state.prepared
     sites = np.flatnonzero(before.takes).tolist()
-    start: Rest = tuple(int(value) for site in sites for value in before.free[site])
-    best: dict[Rest, tuple[int, Choice]] = {start: (0, ())}
+    start: FreeAmounts = tuple(int(value) for site in sites for value in before.free[site])
+    best: dict[FreeAmounts, tuple[int, RowCounts]] = {start: (0, ())}
     demands = np.flatnonzero(before.missing > 0).tolist()
     for _, tier in groupby(demands, key=lambda demand: int(prepared.tier[demand])):
         for demand in tier:
@@ -54,8 +54,8 @@ def place_exactly(state: State, before: State) -> None:
 
 
 def _with_demand(
-    before: State, sites: list[int], demand: int, best: dict[Rest, tuple[int, Choice]]
-) -> dict[Rest, tuple[int, Choice]] | None:
+    before: EngineState, sites: list[int], demand: int, best: dict[FreeAmounts, tuple[int, RowCounts]]
+) -> dict[FreeAmounts, tuple[int, RowCounts]] | None:
     """All states after placing this demand; None if there are too many."""
     prepared = before.prepared
     missing = int(before.missing[demand])
@@ -66,7 +66,7 @@ def _with_demand(
         0 if row is None or prepared.weight[row] <= 0 else int(before.room(np.array([row]))[0])
         for row in rows
     ]
-    found: dict[Rest, tuple[int, Choice]] = {}
+    found: dict[FreeAmounts, tuple[int, RowCounts]] = {}
     for rest, (placed, choice) in best.items():
         fit = [
             min(
@@ -102,12 +102,12 @@ def _with_demand(
     return found
 
 
-def _placed(state: State, before: State) -> Choice:
+def _placed(state: EngineState, before: EngineState) -> RowCounts:
     rows = np.flatnonzero(state.held != before.held)
     return tuple((row, int(state.held[row] - before.held[row])) for row in rows.tolist())
 
 
-def _by_tier(prepared: Prepared, choice: Choice) -> list[int]:
+def _by_tier(prepared: Prepared, choice: RowCounts) -> list[int]:
     """Replicas by tier, the first tier first."""
     tiers = np.unique(prepared.tier).tolist()
     sums = dict.fromkeys(tiers, 0)

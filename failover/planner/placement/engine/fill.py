@@ -12,14 +12,14 @@ from dataclasses import dataclass
 import numpy as np
 
 from failover.planner.placement.engine.arrays import STRATEGIES, Bools, Floats, Ints, Rows
-from failover.planner.placement.engine.problem import Strategy
-from failover.planner.placement.engine.state import State, rows_of_demands
+from failover.planner.placement.engine.problem import EngineStrategy
+from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 ROUNDS_MAX = 60
 GOLDEN = 0.6180339887498949
 EDGE = 1e-6
-PACK = STRATEGIES.index(Strategy.PACK)
-COST = STRATEGIES.index(Strategy.COST)
+PACK = STRATEGIES.index(EngineStrategy.PACK)
+COST = STRATEGIES.index(EngineStrategy.COST)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -109,7 +109,7 @@ class Limits:
 
 
 def ask_for(
-    state: State,
+    state: EngineState,
     demands: Ints,
     quota: Ints,
     weight: Floats,
@@ -135,7 +135,7 @@ def ask_for(
     )
 
 
-def fill(state: State, ask: Ask, *, fresh: bool = False) -> None:
+def fill(state: EngineState, ask: Ask, *, fresh: bool = False) -> None:
     """Place what fits, and change `state` accordingly. `fresh`: ignore replicas that a row already holds when sharing
     by weight.
 
@@ -164,7 +164,7 @@ def fill(state: State, ask: Ask, *, fresh: bool = False) -> None:
             ask.cap[asked[refused]] = 0
 
 
-def _open(state: State, ask: Ask) -> Bools:
+def _open(state: EngineState, ask: Ask) -> Bools:
     """Rows that can take one more replica of a demand that still asks. For a `whole` demand: all of its replicas."""
     prepared = state.prepared
     length = np.diff(ask.offset)
@@ -183,7 +183,7 @@ def _open(state: State, ask: Ask) -> Bools:
     return result
 
 
-def _propose(state: State, ask: Ask, fresh: bool, number: int) -> Ints:
+def _propose(state: EngineState, ask: Ask, fresh: bool, number: int) -> Ints:
     """Replicas that each open row asks for in this round."""
     prepared = state.prepared
     held: Rows | None = None

@@ -19,7 +19,7 @@ import numpy as np
 from failover.planner.placement.engine.arrays import Floats, Ints
 from failover.planner.placement.engine.prices import GROUP_PRICE
 from failover.planner.placement.engine.spread import NO_BOUND, Spreads
-from failover.planner.placement.engine.state import State, rows_of_demands
+from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 ROWS_MAX = 12_000
 DENSE_MAX = 25_000_000
@@ -61,14 +61,14 @@ class Program:
     cells: int
 
 
-def affords(state: State, demands: Ints) -> bool:
+def affords(state: EngineState, demands: Ints) -> bool:
     """The program for these demands is small enough to be solved repeatedly."""
     prepared = state.prepared
     rows = int((prepared.start[demands + 1] - prepared.start[demands]).sum())
     return rows <= ROWS_MAX and len(demands) * state.free.size**2 <= DENSE_MAX
 
 
-def read(state: State, spreads: Spreads, weight: Floats, demands: Ints) -> Program | None:
+def read(state: EngineState, spreads: Spreads, weight: Floats, demands: Ints) -> Program | None:
     """The program for the missing replicas of these demands; None if nothing can be placed. `weight` [P]: without
     shadow prices.
     """
@@ -101,7 +101,7 @@ def read(state: State, spreads: Spreads, weight: Floats, demands: Ints) -> Progr
     return _with_spreads(program, state, spreads)
 
 
-def _with_spreads(program: Program, state: State, spreads: Spreads) -> Program:
+def _with_spreads(program: Program, state: EngineState, spreads: Spreads) -> Program:
     """Adds a column for each table of spreads, and a row for each limit that may be exceeded at a cost."""
     cell, asked, cells = [program.cell], [program.asked], program.cells
     bought: list[tuple[int, float, float]] = []
@@ -155,7 +155,7 @@ def _joined(
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Relaxation:
     """`parts` [p]: fractional replicas at each of `rows`. `gain` [p]: value of a replica there above its value
     elsewhere. `price` [S * R]: shadow price of all free resources of each site.
     """
@@ -170,7 +170,7 @@ def solve(program: Program) -> Floats:
     return _grained(_walk(program).primal[: len(program.rows)])
 
 
-def answer(program: Program, cells: int) -> Answer:
+def answer(program: Program, cells: int) -> Relaxation:
     """Like `solve`, with shadow prices. The first `cells` constraints are the sites' resources.
 
     Made for programs over a few of the fleet's sites: constraints that no row loads are left out of the dense system.
@@ -180,7 +180,7 @@ def answer(program: Program, cells: int) -> Answer:
     rows, (demand, capacity) = len(program.rows), path.multipliers()
     price = np.zeros(program.cells)
     price[used] = capacity
-    return Answer(
+    return Relaxation(
         _grained(path.primal[:rows]),
         _grained((program.worth - demand[program.owner])[:rows]),
         _grained(price[:cells]),

@@ -10,12 +10,12 @@ import numpy as np
 
 from failover.planner.placement.engine import linear_program
 from failover.planner.placement.engine.arrays import STRATEGIES, Floats, Ints
-from failover.planner.placement.engine.preferences import Plan, place_first, place_tier
-from failover.planner.placement.engine.problem import Strategy
+from failover.planner.placement.engine.preferences import Placing, place_first, place_tier
+from failover.planner.placement.engine.problem import EngineStrategy
 from failover.planner.placement.engine.spread import Spreads
-from failover.planner.placement.engine.state import State
+from failover.planner.placement.engine.state import EngineState
 
-PACK = STRATEGIES.index(Strategy.PACK)
+PACK = STRATEGIES.index(EngineStrategy.PACK)
 ROUNDS = 4
 WORTHWHILE = 0.5
 """Another round follows if the last one left at most this part of the missing replicas."""
@@ -27,7 +27,7 @@ EPSILON = 1e-9
 Domains = list[tuple[Ints, Ints]]
 
 
-def place_guided(plan: Plan, demands: Ints, size: Floats) -> None:
+def place_guided(plan: Placing, demands: Ints, size: Floats) -> None:
     """Place the missing replicas of these demands (of one tier), leaving later tiers the room that the program gives them."""
     state, prepared = plan.state, plan.state.prepared
     at_once = prepared.whole | plan.spreads.with_hard | (prepared.strategy == PACK)
@@ -49,7 +49,7 @@ def place_guided(plan: Plan, demands: Ints, size: Floats) -> None:
     place_tier(plan, demands)
 
 
-def _round(plan: Plan, asked: linear_program.Program, parts: Floats, demands: Ints, size: Floats) -> None:
+def _round(plan: Placing, asked: linear_program.Program, parts: Floats, demands: Ints, size: Floats) -> None:
     """Rounds demand by demand, the largest first: small replicas fit into what those leave."""
     state, prepared = plan.state, plan.state.prepared
     budget = state.free.astype(np.float64)
@@ -64,7 +64,7 @@ def _round(plan: Plan, asked: linear_program.Program, parts: Floats, demands: In
             _round_one(state, rows, parts[inside], budget, domains)
 
 
-def _domains(state: State, spreads: Spreads, rows: Ints, parts: Floats) -> Domains:
+def _domains(state: EngineState, spreads: Spreads, rows: Ints, parts: Floats) -> Domains:
     """For each spread of this demand: the domain of each row, and what each domain may still take."""
     if not spreads.with_any[state.prepared.demand[rows[0]]]:
         return []
@@ -80,7 +80,7 @@ def _domains(state: State, spreads: Spreads, rows: Ints, parts: Floats) -> Domai
     return found
 
 
-def _round_one(state: State, rows: Ints, parts: Floats, budget: Floats, domains: Domains) -> None:
+def _round_one(state: EngineState, rows: Ints, parts: Floats, budget: Floats, domains: Domains) -> None:
     """Place one demand's `parts` at `rows` as whole replicas. Changes `budget` [S, R]."""
     prepared = state.prepared
     demand, site = int(prepared.demand[rows[0]]), prepared.site[rows]

@@ -7,13 +7,13 @@ import numpy as np
 from failover.planner.placement.engine.arrays import STRATEGIES, Floats, Ints, Prepared
 from failover.planner.placement.engine.fill import Limits, ask_for, fill
 from failover.planner.placement.engine.prices import EXPONENT_MAX, mix_of, row_prices
-from failover.planner.placement.engine.problem import Strategy
+from failover.planner.placement.engine.problem import EngineStrategy
 from failover.planner.placement.engine.spread import Spreads, cut_back, open_least_domains
-from failover.planner.placement.engine.state import State, rows_of_demands, segment_sums
+from failover.planner.placement.engine.state import EngineState, rows_of_demands, segment_sums
 
-MOST_FREE = STRATEGIES.index(Strategy.MOST_FREE)
-PACK = STRATEGIES.index(Strategy.PACK)
-COST = STRATEGIES.index(Strategy.COST)
+MOST_FREE = STRATEGIES.index(EngineStrategy.MOST_FREE)
+PACK = STRATEGIES.index(EngineStrategy.PACK)
+COST = STRATEGIES.index(EngineStrategy.COST)
 LEAST_SHARE = 0.01
 DEAREST = 40.0
 """The exponent of the cost strategy's weights: a site that is 10 % dearer gets e^-4 of the share."""
@@ -22,19 +22,19 @@ DEARNESS_MAX = 1e9
 
 
 @dataclass(slots=True)
-class Plan:
+class Placing:
     """State that the phases share. `weight` [P]: by strategy, without shadow prices; `priced` [P]: with them. `order`
     [D]: sort key if room is short; None: by hash.
     """
 
-    state: State
+    state: EngineState
     spreads: Spreads
     weight: Floats
     priced: Floats
     order: Floats | None = None
 
 
-def strategy_weights(state: State) -> Floats:
+def strategy_weights(state: EngineState) -> Floats:
     """[P]: each row's weight by its demand's strategy, before shadow prices."""
     prepared = state.prepared
     weight = prepared.weight.astype(np.float64)
@@ -58,7 +58,7 @@ def strategy_weights(state: State) -> Floats:
     return weight
 
 
-def places(state: State, rows: Ints) -> Floats:
+def places(state: EngineState, rows: Ints) -> Floats:
     """How many more replicas each row holds, by its rules and by its site's free resources."""
     prepared = state.prepared
     request, free = prepared.request[prepared.demand[rows]], state.free[prepared.site[rows]]
@@ -79,7 +79,7 @@ def _share_of_most(prepared: Prepared, room: Floats, rows: Ints) -> Floats:
     return share
 
 
-def requested_free_share(state: State) -> Floats:
+def requested_free_share(state: EngineState) -> Floats:
     """[S]: the share of the scarcest resource that no replica requests."""
     prepared = state.prepared
     share = np.where(
@@ -115,7 +115,7 @@ def dearness(prepared: Prepared, cost: Floats, rows: Ints) -> Floats:
     return result
 
 
-def set_prices(plan: Plan, demands: Ints, prices: Floats) -> None:
+def set_prices(plan: Placing, demands: Ints, prices: Floats) -> None:
     """Apply shadow prices to the weights of these demands."""
     prepared = plan.state.prepared
     rows, offset = rows_of_demands(prepared, demands)
@@ -124,7 +124,7 @@ def set_prices(plan: Plan, demands: Ints, prices: Floats) -> None:
     plan.priced[rows] = plan.weight[rows] * np.exp(-price)
 
 
-def place_tier(plan: Plan, demands: Ints) -> None:
+def place_tier(plan: Placing, demands: Ints) -> None:
     """Place the missing replicas of these demands, all of one tier."""
     state, spreads = plan.state, plan.spreads
     demands = demands[state.missing[demands] > 0]
@@ -139,7 +139,7 @@ def place_tier(plan: Plan, demands: Ints) -> None:
         cut_back(state, spreads, demands)
 
 
-def place_first(plan: Plan, demands: Ints) -> Limits | None:
+def place_first(plan: Placing, demands: Ints) -> Limits | None:
     """Place minimums, one replica in each domain of a spread, and standby. Returns the limits of the spreads.
 
     Strict numbers of domains come before minimums: a demand in too few domains would lose all of its replicas again.
@@ -157,7 +157,7 @@ def place_first(plan: Plan, demands: Ints) -> Limits | None:
     return limits
 
 
-def _place_minimums(plan: Plan, demands: Ints, limits: Limits | None) -> None:
+def _place_minimums(plan: Placing, demands: Ints, limits: Limits | None) -> None:
     """Place minimums as far as there is room; the rest is reported as a shortfall. If there are fewer replicas than
     minimums, earlier groups come first.
     """
@@ -177,7 +177,7 @@ def _place_minimums(plan: Plan, demands: Ints, limits: Limits | None) -> None:
     _place_owed(plan, demands[some & ~too_many], limits, None)
 
 
-def _place_owed(plan: Plan, demands: Ints, limits: Limits | None, group: int | None) -> None:
+def _place_owed(plan: Placing, demands: Ints, limits: Limits | None, group: int | None) -> None:
     """Place what the rows of these demands, or of one group of them, lack to their minimums."""
     state = plan.state
     prepared = state.prepared
@@ -194,7 +194,7 @@ def _place_owed(plan: Plan, demands: Ints, limits: Limits | None, group: int | N
     fill(state, ask, fresh=True)
 
 
-def _place_standby(plan: Plan, demands: Ints, limits: Limits | None) -> None:
+def _place_standby(plan: Placing, demands: Ints, limits: Limits | None) -> None:
     """Place warm replicas in the groups after the first."""
     state = plan.state
     prepared = state.prepared
@@ -209,7 +209,7 @@ def _place_standby(plan: Plan, demands: Ints, limits: Limits | None) -> None:
     fill(state, ask, fresh=True)
 
 
-def _place_groups(plan: Plan, demands: Ints, limits: Limits | None) -> None:
+def _place_groups(plan: Placing, demands: Ints, limits: Limits | None) -> None:
     """Fill group after group: a later one takes only what the earlier ones cannot."""
     state = plan.state
     prepared = state.prepared

@@ -11,7 +11,7 @@ A demand whose rows all cost more than its tier is worth counts as unplaced, low
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Floats, Ints, Prepared, Rows
-from failover.planner.placement.engine.state import State, rows_of_demands
+from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 SAMPLE_ROWS = 400_000
 EXPONENT_MAX = 30.0
@@ -77,7 +77,7 @@ def worth_of(prepared: Prepared, demands: Ints) -> Floats:
 
 
 def shadow_prices(
-    state: State, weight: Floats, demands: Ints, iterations: int, start: Floats | None = None
+    state: EngineState, weight: Floats, demands: Ints, iterations: int, start: Floats | None = None
 ) -> Floats:
     """[S, R]: prices from what these demands miss and what is free. `weight` [P]: by strategy. `start`: prices to
     start from.
@@ -129,7 +129,7 @@ def shadow_prices(
     return prices
 
 
-def _sample(state: State, demands: Ints) -> tuple[Ints, float]:
+def _sample(state: EngineState, demands: Ints) -> tuple[Ints, float]:
     """Rows of all demands, or of every n-th if there are many, and the factor that scales them to all."""
     prepared = state.prepared
     total = int((prepared.start[demands + 1] - prepared.start[demands]).sum())

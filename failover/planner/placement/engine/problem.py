@@ -16,7 +16,7 @@ HEADROOM_DEFAULT = 0.05
 """Share of a site's free resources that stays unused: nodes fill unevenly, and a replica needs room on one node."""
 
 
-class Strategy(StrEnum):
+class EngineStrategy(StrEnum):
     """How a demand spreads over the sites of one group.
 
     `balance`: by weight. `most-free`: by weight times the replicas that the site has room for (by requests, or by live use
@@ -37,7 +37,7 @@ class Unsatisfiable(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Site:
+class EngineSite:
     """One cluster.
 
     `domains`: kind of failure domain (`provider`, `region`, ...) to the name of the one that contains it. `free`:
@@ -79,7 +79,7 @@ class Choice:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Spread:
+class EngineSpread:
     """Spread of one demand over failure domains of one kind (`cluster`: each site is its own domain).
 
     `at_least`: domains that must hold a replica. `at_most_percent`: of the placed replicas, in any one domain,
@@ -101,15 +101,15 @@ class Rules:
     """
 
     choices: tuple[Choice, ...]
-    spread: tuple[Spread, ...] = ()
-    strategy: Strategy = Strategy.BALANCE
+    spread: tuple[EngineSpread, ...] = ()
+    strategy: EngineStrategy = EngineStrategy.BALANCE
     standby: int = 0
     whole: bool = False
     on_shortage: OnShortage = OnShortage.PARTIAL
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Demand:
+class EngineDemand:
     """One workload.
 
     `replicas`: wanted in total. `current`: replicas at sites that still serve; their requests are not part of these
@@ -134,19 +134,19 @@ class Demand:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Problem:
+class EngineProblem:
     """The whole fleet. `headroom`: share of free resources that stays unused. `moves`: running replicas that may move
     for a better placement; 0: only missing replicas are placed.
     """
 
-    sites: tuple[Site, ...]
-    demands: tuple[Demand, ...]
+    sites: tuple[EngineSite, ...]
+    demands: tuple[EngineDemand, ...]
     headroom: float = HEADROOM_DEFAULT
     moves: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Domain:
+class SiteGroup:
     """A failure domain that may be lost, with its sites."""
 
     kind: str
@@ -158,7 +158,7 @@ class Domain:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class EngineNote:
     """An invalid part of the problem, or a preference that could not be kept.
 
     `code`: stable, kebab-case. `subject`: the demand's key or the site's name. `amount`: replicas concerned.
@@ -171,7 +171,7 @@ class Finding:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shed:
+class EngineShed:
     """Replicas of a lower tier's demand that give up their place at `site` for the demand `made_room_for`.
 
     Those that found another place are in `Solution.placed` of the victim; the others stop until there is room.
@@ -207,7 +207,7 @@ class Survival:
     ran there, and how many replicas, if asked for.
     """
 
-    domain: Domain
+    domain: SiteGroup
     lost: int
     replaced: int
     unplaced: int

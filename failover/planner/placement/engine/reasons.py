@@ -9,9 +9,9 @@ import numpy as np
 import numpy.typing as npt
 
 from failover.planner.placement.engine.arrays import STRATEGIES, Bools, Floats, Ints, Prepared, Rows
-from failover.planner.placement.engine.problem import Shed, Strategy, Why
+from failover.planner.placement.engine.problem import EngineShed, EngineStrategy, Why
 from failover.planner.placement.engine.spread import Spreads, domain_at
-from failover.planner.placement.engine.state import State
+from failover.planner.placement.engine.state import EngineState
 
 RULES = (
     "weight",  # its share by weight and strategy
@@ -36,16 +36,16 @@ RULES = (
 )
 Codes = npt.NDArray[np.int8]
 CODE = {rule: index for index, rule in enumerate(RULES)}
-COST = STRATEGIES.index(Strategy.COST)
+COST = STRATEGIES.index(EngineStrategy.COST)
 PART = 1 << 16
 LEFT_SHARE = 0.75
 """A row below this part of its share by weight, and more than one replica below, has made room for others."""
 
 
-class Binding:
+class DecidingRules:
     """Finds the rule that decided each row of one plan, for all rows at once."""
 
-    def __init__(self, state: State, spreads: Spreads, gave: Sequence[int] = ()) -> None:
+    def __init__(self, state: EngineState, spreads: Spreads, gave: Sequence[int] = ()) -> None:
         """`gave`: rows that were shed for others."""
         self._state, self._spreads = state, spreads
         prepared = state.prepared
@@ -117,7 +117,7 @@ def _unknown(prepared: Prepared) -> Bools:
     return np.array([site.free is None for site in prepared.sites], dtype=bool)
 
 
-def _full(state: State, demand: Rows, site: Rows) -> Bools:
+def _full(state: EngineState, demand: Rows, site: Rows) -> Bools:
     """There is no room for one more replica there."""
     prepared = state.prepared
     result = np.zeros(len(demand), dtype=bool)
@@ -131,7 +131,9 @@ def _full(state: State, demand: Rows, site: Rows) -> Bools:
 class Reasons:
     """Writes the sentences for single rows of one plan."""
 
-    def __init__(self, state: State, spreads: Spreads, binding: Binding, shed: Sequence[Shed]) -> None:
+    def __init__(
+        self, state: EngineState, spreads: Spreads, binding: DecidingRules, shed: Sequence[EngineShed]
+    ) -> None:
         self._state = state
         self._spreads = spreads
         self._binding = binding
@@ -235,7 +237,7 @@ class Reasons:
         prepared = self._state.prepared
         strategy = prepared.demands[prepared.demand[row]].rules.strategy
         before = f"keeps {kept}, takes {held - kept}" if kept else f"takes {held}"
-        if strategy is not Strategy.BALANCE:
+        if strategy is not EngineStrategy.BALANCE:
             return f"{before}: by the strategy {strategy}", "another strategy"
         share, weight = float(self._binding.shares(np.array([row]))[0]), float(prepared.weight[row])
         how = f"weight {weight:g}"

@@ -3,10 +3,10 @@
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Bools, Ints
-from failover.planner.placement.engine.state import State, places_in, segment_sums
+from failover.planner.placement.engine.state import EngineState, places_in, segment_sums
 
 
-def move_running(state: State, ideal: State, budget: int, together: Bools) -> None:
+def move_running(state: EngineState, ideal: EngineState, budget: int, together: Bools) -> None:
     """Move at most `budget` running replicas to sites where `ideal` has more, starting with the demands furthest from
     it.
 
@@ -23,7 +23,9 @@ def move_running(state: State, ideal: State, budget: int, together: Bools) -> No
         left -= _move_one(state, ideal, free, demand, left, bool(together[demand]))
 
 
-def _move_one(state: State, ideal: State, free: Ints, demand: int, budget: int, together: bool) -> int:
+def _move_one(
+    state: EngineState, ideal: EngineState, free: Ints, demand: int, budget: int, together: bool
+) -> int:
     """Moves one demand's replicas; returns how many. `free` [S, R]: room before any old replica stops; new replicas
     use it up.
     """

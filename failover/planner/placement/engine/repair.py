@@ -11,7 +11,7 @@ import numpy as np
 
 from failover.planner.placement.engine.arrays import Floats, Ints, Prepared
 from failover.planner.placement.engine.spread import Spreads
-from failover.planner.placement.engine.state import State, places_in
+from failover.planner.placement.engine.state import EngineState, places_in
 
 TRIED_ROWS = 24
 """Rows of one site that are considered for one replica: those that free the room with the smallest moves."""
@@ -40,7 +40,7 @@ class Repair:
     Counting attempts instead of seconds limits the time and keeps the answer the same.
     """
 
-    state: State
+    state: EngineState
     spreads: Spreads
     index: SiteIndex
     size: Floats

@@ -13,10 +13,10 @@ from heapq import heapify, heappop, heappush
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Bools, Ints
-from failover.planner.placement.engine.preferences import Plan, place_tier
-from failover.planner.placement.engine.problem import Shed
+from failover.planner.placement.engine.preferences import Placing, place_tier
+from failover.planner.placement.engine.problem import EngineShed
 from failover.planner.placement.engine.repair import SiteIndex
-from failover.planner.placement.engine.state import State, places_in, rows_of_demands
+from failover.planner.placement.engine.state import EngineState, places_in, rows_of_demands
 
 
 @dataclass(slots=True)
@@ -28,7 +28,7 @@ class Given:
     taker: int
 
 
-def shed_for(plan: Plan, index: SiteIndex, demands: Ints) -> list[Given]:
+def shed_for(plan: Placing, index: SiteIndex, demands: Ints) -> list[Given]:
     """Place the missing replicas of these demands (of one tier) at the expense of lower tiers. Changes the plan's state."""
     state, prepared = plan.state, plan.state.prepared
     given: list[Given] = []
@@ -60,13 +60,13 @@ def shed_for(plan: Plan, index: SiteIndex, demands: Ints) -> list[Given]:
     return given
 
 
-def _on_nodes(state: State, rows: Ints) -> Ints:
+def _on_nodes(state: EngineState, rows: Ints) -> Ints:
     """The replicas at these rows that hold resources."""
     held: Ints = (state.held[rows] - state.prepared.pending[rows]).astype(np.int64)
     return held
 
 
-def _tried(plan: Plan, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
+def _tried(plan: Placing, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
     """Replicas that these demands would gain or lose at each row if the victims' room were free. Leaves the state
     unchanged.
     """
@@ -84,7 +84,7 @@ def _tried(plan: Plan, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) 
     return added
 
 
-def _in_pieces(state: State, rows: Ints) -> Bools:
+def _in_pieces(state: EngineState, rows: Ints) -> Bools:
     """[S, R]: free resources that are too fragmented to help: no node has enough for one more replica, even after
     others have made room.
     """
@@ -98,7 +98,7 @@ def _in_pieces(state: State, rows: Ints) -> Bools:
     return result
 
 
-def _reclaim(state: State, victims: Ints, takers: Ints, added: Ints) -> list[Given]:
+def _reclaim(state: EngineState, victims: Ints, takers: Ints, added: Ints) -> list[Given]:
     """Victims give up what their site is short of."""
     prepared = state.prepared
     ladder = _Ladder.of(state, victims)
@@ -118,12 +118,12 @@ def _reclaim(state: State, victims: Ints, takers: Ints, added: Ints) -> list[Giv
 class _Ladder:
     """How far each demand is above and below its minimums ([D], over all sites). Kept up to date while replicas are taken."""
 
-    state: State
+    state: EngineState
     above: Ints
     below: Ints
 
     @classmethod
-    def of(cls, state: State, victims: Ints) -> "_Ladder":
+    def of(cls, state: EngineState, victims: Ints) -> "_Ladder":
         prepared = state.prepared
         rows, _ = rows_of_demands(prepared, np.unique(prepared.demand[victims]).astype(np.int64))
         distance = (state.held[rows] - prepared.minimum[rows]).astype(np.int64)
@@ -144,7 +144,7 @@ class _Ladder:
         _give(self.state, row, number)
 
 
-def _take_at(state: State, ladder: _Ladder, site: int, victims: Ints) -> list[tuple[int, int]]:
+def _take_at(state: EngineState, ladder: _Ladder, site: int, victims: Ints) -> list[tuple[int, int]]:
     """(row, replicas) that this site's victims give until nothing is short there. Returns any surplus, last first."""
     prepared = state.prepared
     free = [int(value) for value in state.free[site]]
@@ -168,7 +168,7 @@ def _take_at(state: State, ladder: _Ladder, site: int, victims: Ints) -> list[tu
 
 
 def _descend(
-    state: State,
+    state: EngineState,
     ladder: _Ladder,
     free: list[int],
     rows: Ints,
@@ -207,7 +207,7 @@ def _descend(
             heappush(heap, (level + number, tie_breaker, row))
 
 
-def _give(state: State, row: int, number: int) -> None:
+def _give(state: EngineState, row: int, number: int) -> None:
     """A victim gives up replicas, or gets them back if `number` is negative."""
     prepared = state.prepared
     demand = prepared.demand[row]
@@ -216,7 +216,7 @@ def _give(state: State, row: int, number: int) -> None:
     state.free[prepared.site[row]] += prepared.freed[demand] * number
 
 
-def _match(state: State, taken: list[tuple[int, int]], takers: Ints, added: Ints) -> list[Given]:
+def _match(state: EngineState, taken: list[tuple[int, int]], takers: Ints, added: Ints) -> list[Given]:
     """Assigns each victim to one of the demands that needed the room, in proportion to it."""
     prepared = state.prepared
     scale = np.maximum(prepared.free.sum(axis=0), 1)
@@ -232,7 +232,7 @@ def _match(state: State, taken: list[tuple[int, int]], takers: Ints, added: Ints
     ]
 
 
-def give_back(state: State, given: list[Given]) -> None:
+def give_back(state: EngineState, given: list[Given]) -> None:
     """Return shed replicas to their old place if they fit there after all, highest tier first."""
     prepared = state.prepared
     for item in _last_first(state, given):
@@ -244,7 +244,7 @@ def give_back(state: State, given: list[Given]) -> None:
             item.replicas -= back
 
 
-def _last_first(state: State, given: list[Given]) -> list[Given]:
+def _last_first(state: EngineState, given: list[Given]) -> list[Given]:
     """Highest tier first, and within a tier the latest first."""
     prepared = state.prepared
     order = range(len(given) - 1, -1, -1)
@@ -253,11 +253,11 @@ def _last_first(state: State, given: list[Given]) -> list[Given]:
     ]
 
 
-def as_sheds(state: State, given: list[Given]) -> tuple[Shed, ...]:
+def as_sheds(state: EngineState, given: list[Given]) -> tuple[EngineShed, ...]:
     """The sheds for display: each victim and site with the demand that it made room for, without replicas that came back."""
     prepared = state.prepared
     net: dict[int, int] = {}
-    found: list[Shed] = []
+    found: list[EngineShed] = []
     for item in given:
         row = item.row
         left = net.setdefault(row, max(0, int(prepared.current[row] - state.held[row])))
@@ -265,7 +265,7 @@ def as_sheds(state: State, given: list[Given]) -> tuple[Shed, ...]:
         if number > 0:
             net[row] = left - number
             found.append(
-                Shed(
+                EngineShed(
                     victim=prepared.demands[prepared.demand[row]].key,
                     site=prepared.sites[prepared.site[row]].name,
                     replicas=number,

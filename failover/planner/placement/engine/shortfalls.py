@@ -4,20 +4,20 @@ replicas.
 
 import numpy as np
 
-from failover.planner.placement.engine.problem import Finding
+from failover.planner.placement.engine.problem import EngineNote
 from failover.planner.placement.engine.spread import domain_at, percent_of
-from failover.planner.placement.engine.state import State, segment_sums
+from failover.planner.placement.engine.state import EngineState, segment_sums
 
 
-def shortfalls(state: State) -> tuple[Finding, ...]:
+def shortfalls(state: EngineState) -> tuple[EngineNote, ...]:
     """All shortfalls, ordered by demand."""
     prepared = state.prepared
-    found: list[Finding] = []
+    found: list[EngineNote] = []
     owed = segment_sums(np.maximum(prepared.minimum - state.held, 0), prepared.start)
     for index in np.flatnonzero(owed).tolist():
         key = prepared.demands[index].key
         found.append(
-            Finding(
+            EngineNote(
                 code="minimum-short",
                 subject=key,
                 sentence=f"{key} is {owed[index]} replicas short of its minimums",
@@ -28,7 +28,7 @@ def shortfalls(state: State) -> tuple[Finding, ...]:
     for index in np.flatnonzero(warm < np.minimum(prepared.standby, prepared.replicas)).tolist():
         key, lacks = prepared.demands[index].key, int(prepared.standby[index] - warm[index])
         found.append(
-            Finding(
+            EngineNote(
                 code="standby-short",
                 subject=key,
                 sentence=f"{key} is {lacks} replicas short of its warm standby",
@@ -41,11 +41,11 @@ def shortfalls(state: State) -> tuple[Finding, ...]:
     return tuple(sorted(found, key=lambda finding: (finding.subject, finding.code, finding.sentence)))
 
 
-def _spread(state: State, index: int) -> list[Finding]:
+def _spread(state: EngineState, index: int) -> list[EngineNote]:
     prepared = state.prepared
     rows = prepared.rows_of(index)
     key = prepared.demands[index].key
-    found: list[Finding] = []
+    found: list[EngineNote] = []
     for spread in prepared.demands[index].rules.spread:
         held: dict[str, int] = {}
         for site, number in zip(prepared.site[rows].tolist(), state.held[rows].tolist(), strict=True):
@@ -54,7 +54,7 @@ def _spread(state: State, index: int) -> list[Finding]:
         total, used = sum(held.values()), sum(number > 0 for number in held.values())
         if spread.at_least is not None and used < min(spread.at_least, total):
             found.append(
-                Finding(
+                EngineNote(
                     code="spread-too-few",
                     subject=key,
                     sentence=f"{key} runs in {used} of at least {spread.at_least} domains of kind {spread.kind}",
@@ -67,7 +67,7 @@ def _spread(state: State, index: int) -> list[Finding]:
         for name, number in sorted(held.items()):
             if number > most:
                 found.append(
-                    Finding(
+                    EngineNote(
                         code="spread-too-much",
                         subject=key,
                         sentence=(

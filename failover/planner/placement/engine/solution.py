@@ -7,25 +7,25 @@ from functools import cached_property
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Prepared
-from failover.planner.placement.engine.problem import Finding, Shed, Why
-from failover.planner.placement.engine.reasons import Binding, Codes, Reasons
+from failover.planner.placement.engine.problem import EngineNote, EngineShed, Why
+from failover.planner.placement.engine.reasons import Codes, DecidingRules, Reasons
 from failover.planner.placement.engine.shed import Given, as_sheds
 from failover.planner.placement.engine.shortfalls import shortfalls
 from failover.planner.placement.engine.spread import Spreads
-from failover.planner.placement.engine.state import State
+from failover.planner.placement.engine.state import EngineState
 
 
 @dataclass(frozen=True)
-class Placement:
+class ArraySolution:
     """Computes each answer from arrays when it is asked for, so that a plan with millions of pairs writes no unneeded
     sentences.
     """
 
     prepared: Prepared
     spreads: Spreads
-    state: State
+    state: EngineState
     given: tuple[Given, ...]
-    checked: tuple[Finding, ...]
+    checked: tuple[EngineNote, ...]
 
     @cached_property
     def unplaced(self) -> Mapping[str, int]:
@@ -37,12 +37,12 @@ class Placement:
         }
 
     @cached_property
-    def shed(self) -> tuple[Shed, ...]:
+    def shed(self) -> tuple[EngineShed, ...]:
         """Replicas that were shed: where, how many, and for which demand."""
         return as_sheds(self.state, list(self.given))
 
     @cached_property
-    def findings(self) -> tuple[Finding, ...]:
+    def findings(self) -> tuple[EngineNote, ...]:
         """Invalid parts of the problem, and preferences that could not be kept."""
         return self.checked + shortfalls(self.state)
 
@@ -74,8 +74,8 @@ class Placement:
         return {}
 
     @cached_property
-    def _binding(self) -> Binding:
-        return Binding(self.state, self.spreads, [item.row for item in self.given if item.replicas])
+    def _binding(self) -> DecidingRules:
+        return DecidingRules(self.state, self.spreads, [item.row for item in self.given if item.replicas])
 
     @cached_property
     def _reasons(self) -> Reasons:

@@ -12,15 +12,21 @@ from failover.planner.placement.engine.beam_search import Repack
 from failover.planner.placement.engine.cost_pass import cheapen
 from failover.planner.placement.engine.linear_program import affords
 from failover.planner.placement.engine.lp_rounding import place_guided
-from failover.planner.placement.engine.preferences import COST, Plan, place_tier, set_prices, strategy_weights
+from failover.planner.placement.engine.preferences import (
+    COST,
+    Placing,
+    place_tier,
+    set_prices,
+    strategy_weights,
+)
 from failover.planner.placement.engine.prices import shadow_prices, sizes
-from failover.planner.placement.engine.problem import Problem
+from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.rebalance import move_running
 from failover.planner.placement.engine.repair import Repair, SiteIndex
 from failover.planner.placement.engine.shed import Given, give_back, shed_for
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.spread import Spreads, find_spreads
-from failover.planner.placement.engine.state import State, missing_by_tier, rows_of_demands
+from failover.planner.placement.engine.state import EngineState, missing_by_tier, rows_of_demands
 from failover.planner.placement.engine.validation import check
 
 SMALL_ROWS = 250_000
@@ -79,26 +85,26 @@ class Engine:
         return sizes(self.prepared)
 
     @classmethod
-    def of(cls, problem: Problem) -> "Engine":
+    def of(cls, problem: EngineProblem) -> "Engine":
         prepared = prepare(problem)
-        weight = strategy_weights(State.begin(prepared))
+        weight = strategy_weights(EngineState.begin(prepared))
         return cls(prepared, find_spreads(prepared), weight)
 
-    def solve(self) -> Placement:
+    def solve(self) -> ArraySolution:
         """Place everything that is missing. If the problem allows `moves`, also move running replicas to better places."""
-        state = State.begin(self.prepared)
+        state = EngineState.begin(self.prepared)
         given = self._place(state, PLAN)
         if self.prepared.problem.moves:
             move_running(state, self._ideal(), self.prepared.problem.moves, self.spreads.with_hard)
-        return Placement(self.prepared, self.spreads, state, tuple(given), check(self.prepared))
+        return ArraySolution(self.prepared, self.spreads, state, tuple(given), check(self.prepared))
 
-    def lose(self, sites: Iterable[str]) -> Placement:
+    def lose(self, sites: Iterable[str]) -> ArraySolution:
         """The plan for the loss of these sites: their replicas are placed elsewhere, all others stay."""
-        state = State.standing(self.prepared)
+        state = EngineState.standing(self.prepared)
         self._take_sites(sites, state)
         return self._lost(state)
 
-    def lose_in_passing(self, sites: Iterable[str]) -> Placement:
+    def lose_in_passing(self, sites: Iterable[str]) -> ArraySolution:
         """Like `lose`, for many losses in sequence: each reuses the arrays of the one before.
 
         A small loss that fits by weights alone needs no prices: they would change neither who finds a place nor what
@@ -109,7 +115,7 @@ class Engine:
         self._touched = self._take_sites(sites, state)
         if self._is_little(state):
             if self._fits_plainly(state):
-                return Placement(self.prepared, self.spreads, state, (), ())
+                return ArraySolution(self.prepared, self.spreads, state, (), ())
             self._restore()
             self._take_sites(sites, state)
         found = self._lost(state)
@@ -117,20 +123,20 @@ class Engine:
         self._touched = np.union1d(self._touched, of)
         return found
 
-    def _lost(self, state: State) -> Placement:
+    def _lost(self, state: EngineState) -> ArraySolution:
         # A thousand losses are solved at once, so the whole fleet must be small, not only the loss.
         given = self._place(state, replace(LOSS, more=more_rounds(len(self.prepared.site))))
-        return Placement(self.prepared, self.spreads, state, tuple(given), ())
+        return ArraySolution(self.prepared, self.spreads, state, tuple(given), ())
 
-    def _is_little(self, state: State) -> bool:
+    def _is_little(self, state: EngineState) -> bool:
         """The missing replicas need so little of the free room that weights alone probably suffice."""
         missing = np.flatnonzero(state.missing)
         asked = (self.prepared.request[missing] * state.missing[missing][:, None]).sum(axis=0)
         return bool((asked <= LITTLE * state.free.sum(axis=0)).all())
 
-    def _fits_plainly(self, state: State) -> bool:
+    def _fits_plainly(self, state: EngineState) -> bool:
         """Place by weights alone, tier after tier. Returns False as soon as something does not fit."""
-        plan = Plan(state, self.spreads, self.weight, self.weight)
+        plan = Placing(state, self.spreads, self.weight, self.weight)
         for begin, end in self._tiers:
             demands = begin + np.flatnonzero(state.missing[begin:end] > 0)
             place_tier(plan, demands)
@@ -146,8 +152,8 @@ class Engine:
         return list(zip(begins.tolist(), ends.tolist(), strict=True))
 
     @cached_property
-    def _scratch(self) -> State:
-        return State.standing(self.prepared)
+    def _scratch(self) -> EngineState:
+        return EngineState.standing(self.prepared)
 
     def _restore(self) -> None:
         """Reset the shared state to no loss. Only demands that the last loss touched have changed."""
@@ -158,7 +164,7 @@ class Engine:
         np.copyto(state.takes, prepared.takes)
         state.missing[:] = 0
 
-    def _take_sites(self, sites: Iterable[str], state: State) -> Ints:
+    def _take_sites(self, sites: Iterable[str], state: EngineState) -> Ints:
         """Remove these sites from a standing state. Returns the demands that lose replicas."""
         prepared = self.prepared
         gone = np.array(sorted(prepared.site_index[name] for name in sites), dtype=np.int64)
@@ -171,9 +177,9 @@ class Engine:
         state.takes[gone] = False
         return np.flatnonzero(state.missing)
 
-    def _ideal(self) -> State:
+    def _ideal(self) -> EngineState:
         """The placement of everything from scratch, as if nothing ran: the goal of a rebalancing."""
-        state = State.begin(self.prepared)
+        state = EngineState.begin(self.prepared)
         state.most = self.prepared.aided
         rows = np.flatnonzero(state.held > 0)
         state.take_away(rows, state.held[rows].astype(np.int64))
@@ -181,7 +187,7 @@ class Engine:
         self._place(state, PLAN)
         return state
 
-    def _place(self, state: State, effort: Effort) -> list[Given]:
+    def _place(self, state: EngineState, effort: Effort) -> list[Given]:
         """Place by shadow prices. If replicas are left over and the fleet is small, also try the linear program, and
         repack sites if it has more room.
         """
@@ -207,7 +213,7 @@ class Engine:
             self._cheapen(state)
         return given
 
-    def _repack(self, state: State) -> Repack:
+    def _repack(self, state: EngineState) -> Repack:
         return Repack(state=state, spreads=self.spreads, index=self.index, weight=self.weight, size=self.size)
 
     def _balanced(self) -> Floats:
@@ -215,9 +221,9 @@ class Engine:
         by_cost = (self.prepared.strategy == COST)[self.prepared.demand]
         return np.where(by_cost, self.prepared.weight, self.weight)
 
-    def _place_tiers(self, state: State, weight: Floats, effort: Effort) -> list[Given]:
+    def _place_tiers(self, state: EngineState, weight: Floats, effort: Effort) -> list[Given]:
         """Place tier after tier: by shadow prices, or by the linear program if `effort.iterations` is 0."""
-        plan = Plan(state, self.spreads, weight, self.priced)
+        plan = Placing(state, self.spreads, weight, self.priced)
         repair: Repair | None = None
         given: list[Given] = []
         begun = state.copy() if exact.may_apply(state) else None
@@ -257,7 +263,7 @@ class Engine:
         self._cheapen(state)
         return given
 
-    def _cheapen(self, state: State) -> None:
+    def _cheapen(self, state: EngineState) -> None:
         if (by_cost := np.flatnonzero(self.prepared.strategy == COST)).size:
             cheapen(state, self.spreads, self.index, by_cost)
 
@@ -271,12 +277,12 @@ def more_rounds(rows: int) -> int:
     return int(np.clip(SMALL_ROWS // max(1, rows), 1, MORE_ROUNDS))
 
 
-def solve(problem: Problem) -> Placement:
+def solve(problem: EngineProblem) -> ArraySolution:
     """One plan for the whole problem. The order of its parts does not change the answer."""
     return Engine.of(problem).solve()
 
 
-def _place_best(plan: Plan, demands: Ints, size: Floats, tight: float) -> None:
+def _place_best(plan: Placing, demands: Ints, size: Floats, tight: float) -> None:
     """Place by hash; if more than the share `tight` finds no place, also try small replicas first, and keep the
     better result.
     """
@@ -295,7 +301,7 @@ def _place_best(plan: Plan, demands: Ints, size: Floats, tight: float) -> None:
         state.back_to(first)
 
 
-def _hold_back(plan: Plan, demands: Ints) -> None:
+def _hold_back(plan: Placing, demands: Ints) -> None:
     """`onShortage: hold`: a demand that does not fit completely takes nothing, and others may use its room."""
     state, prepared = plan.state, plan.state.prepared
     held = demands[prepared.hold[demands] & (state.missing[demands] > 0)]

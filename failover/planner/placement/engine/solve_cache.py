@@ -1,7 +1,7 @@
 """Caches the engine's latest answers: while a loss waits for room or for a person, the same problem is solved every second."""
 
-from failover.planner.placement.engine.problem import Problem
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.problem import EngineProblem
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import solve
 
 KEPT = 48
@@ -9,11 +9,11 @@ KEPT = 48
 PAIRS_MAX = 100_000
 """Limit on demands times sites over all kept answers, to bound their memory."""
 
-_latest: list[tuple[Problem, Placement]] = []
+_latest: list[tuple[EngineProblem, ArraySolution]] = []
 """Least recently used first."""
 
 
-def solve_again(asked: Problem) -> Placement:
+def solve_again(asked: EngineProblem) -> ArraySolution:
     """`solve` with a cache. The answer depends on nothing but the problem and is never changed, so it can be returned
     again.
     """
@@ -29,5 +29,5 @@ def solve_again(asked: Problem) -> Placement:
     return answer
 
 
-def _pairs(problem: Problem) -> int:
+def _pairs(problem: EngineProblem) -> int:
     return len(problem.demands) * len(problem.sites)

@@ -13,8 +13,8 @@ import numpy as np
 
 from failover.planner.placement.engine.arrays import Bools, Floats, Ints, Prepared, Rows
 from failover.planner.placement.engine.fill import Limits
-from failover.planner.placement.engine.problem import Spread, Unsatisfiable
-from failover.planner.placement.engine.state import State, rows_of_demands
+from failover.planner.placement.engine.problem import EngineSpread, Unsatisfiable
+from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 CLUSTER = "cluster"
 NO_BOUND = 2**31
@@ -34,7 +34,7 @@ class SpreadTable:
     bound: Ints
     hard: Bools
 
-    def held(self, state: State, rows: Ints | None = None) -> Ints:
+    def held(self, state: EngineState, rows: Ints | None = None) -> Ints:
         """Replicas in each slot. With `rows`, all rows of some demands, only their slots are correct."""
         rows = self.inside if rows is None else rows[self.slot[rows] >= 0]
         weights = state.held[rows]
@@ -54,7 +54,7 @@ class Spreads:
     with_hard: Bools
     with_least_domains: Bools
 
-    def limits(self, state: State, demands: Ints, *, hard_only: bool) -> Limits | None:
+    def limits(self, state: EngineState, demands: Ints, *, hard_only: bool) -> Limits | None:
         """The limits of these demands, less what they hold; None without spreads."""
         rows, _ = rows_of_demands(state.prepared, demands[self.with_any[demands]])
         tables = []
@@ -92,7 +92,7 @@ def find_spreads(prepared: Prepared) -> Spreads:
     """Reads the spreads of all demands."""
     with_any = np.zeros(len(prepared.demands), dtype=bool)
     with_soft, with_hard, with_least_domains = with_any.copy(), with_any.copy(), with_any.copy()
-    by_position: list[list[tuple[int, Spread]]] = []
+    by_position: list[list[tuple[int, EngineSpread]]] = []
     having = [
         (index, demand.rules.spread) for index, demand in enumerate(prepared.demands) if demand.rules.spread
     ]
@@ -112,7 +112,9 @@ def find_spreads(prepared: Prepared) -> Spreads:
     return Spreads(tables, with_any, with_soft, with_hard, with_least_domains)
 
 
-def _table(prepared: Prepared, spreads: list[tuple[int, Spread]], domains: dict[str, Ints]) -> SpreadTable:
+def _table(
+    prepared: Prepared, spreads: list[tuple[int, EngineSpread]], domains: dict[str, Ints]
+) -> SpreadTable:
     """`spreads`: one each of some demands, with the index of the demand. `domains`: by kind, the domain of each site."""
     demands = np.array([index for index, _ in spreads], dtype=np.int64)
     kinds = sorted(domains)
@@ -142,7 +144,7 @@ def _table(prepared: Prepared, spreads: list[tuple[int, Spread]], domains: dict[
 
 
 def open_least_domains(
-    state: State,
+    state: EngineState,
     spreads: Spreads,
     demands: Ints,
     weight: Floats,
@@ -185,7 +187,7 @@ def open_least_domains(
             ready[chosen[placed == 0]] = False
 
 
-def _at_least(spreads: tuple[Spread, ...], position: int, hard_only: bool) -> int:
+def _at_least(spreads: tuple[EngineSpread, ...], position: int, hard_only: bool) -> int:
     if position >= len(spreads):
         return 0
     spread = spreads[position]
@@ -194,13 +196,13 @@ def _at_least(spreads: tuple[Spread, ...], position: int, hard_only: bool) -> in
     return spread.at_least or 0
 
 
-def cut_back(state: State, spreads: Spreads, demands: Ints) -> None:
+def cut_back(state: EngineState, spreads: Spreads, demands: Ints) -> None:
     """Remove replicas that a strict spread does not allow for the number placed; those that ran before stay."""
     for index in demands[spreads.with_hard[demands]]:
         _cut_back_one(state, spreads, int(index))
 
 
-def _cut_back_one(state: State, spreads: Spreads, index: int) -> None:
+def _cut_back_one(state: EngineState, spreads: Spreads, index: int) -> None:
     prepared = state.prepared
     rows = np.arange(prepared.start[index], prepared.start[index + 1])
     hard = [
@@ -224,7 +226,7 @@ def _cut_back_one(state: State, spreads: Spreads, index: int) -> None:
         state.put(int(rows[excess]), -1)
 
 
-def _excess(hard: list[tuple[Spread, Rows]], held: Ints, removable: Ints, order: Ints) -> int | None:
+def _excess(hard: list[tuple[EngineSpread, Rows]], held: Ints, removable: Ints, order: Ints) -> int | None:
     """A row that must give up a replica to satisfy a limit: the first in `order` of the fullest offending domain.
     None if all limits hold.
     """

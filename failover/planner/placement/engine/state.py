@@ -8,7 +8,7 @@ from failover.planner.placement.engine.arrays import Bools, Floats, Ints, Prepar
 
 
 @dataclass(frozen=True, slots=True)
-class Mark:
+class EngineSavepoint:
     """A savepoint of some demands: their replicas, and all free resources."""
 
     demands: Ints
@@ -19,7 +19,7 @@ class Mark:
 
 
 @dataclass(slots=True, kw_only=True)
-class State:
+class EngineState:
     """The placement under construction, owned by one plan.
 
     `held` [P]: replicas by row. `kept` [P]: those of them that ran before and may not move. `missing` [D]: wanted and
@@ -35,14 +35,14 @@ class State:
     most: Rows
 
     @classmethod
-    def begin(cls, prepared: Prepared) -> "State":
+    def begin(cls, prepared: Prepared) -> "EngineState":
         """All running replicas are kept; missing ones are still to be placed."""
         state = cls.standing(prepared)
         state.missing = np.maximum(0, prepared.replicas - segment_sums(state.held, prepared.start))
         return state
 
     @classmethod
-    def standing(cls, prepared: Prepared) -> "State":
+    def standing(cls, prepared: Prepared) -> "EngineState":
         """All running replicas are kept; nothing is to be placed."""
         return cls(
             prepared=prepared,
@@ -54,9 +54,9 @@ class State:
             most=prepared.maximum,
         )
 
-    def copy(self) -> "State":
+    def copy(self) -> "EngineState":
         """A copy to try something on."""
-        return State(
+        return EngineState(
             prepared=self.prepared,
             held=self.held.copy(),
             kept=self.kept,
@@ -66,18 +66,18 @@ class State:
             most=self.most,
         )
 
-    def mark(self, demands: Ints) -> "Mark":
+    def mark(self, demands: Ints) -> "EngineSavepoint":
         """A savepoint of these demands."""
         rows, _ = rows_of_demands(self.prepared, demands)
-        return Mark(demands, rows, self.held[rows], self.missing[demands], self.free.copy())
+        return EngineSavepoint(demands, rows, self.held[rows], self.missing[demands], self.free.copy())
 
-    def back_to(self, mark: "Mark") -> None:
+    def back_to(self, mark: "EngineSavepoint") -> None:
         """Return to a savepoint. Only its demands may have been placed since."""
         self.held[mark.rows] = mark.held
         self.missing[mark.demands] = mark.missing
         self.free[:] = mark.free
 
-    def become(self, other: "State") -> None:
+    def become(self, other: "EngineState") -> None:
         """Keep the result of a copy."""
         self.held[:] = other.held
         self.missing[:] = other.missing
@@ -173,7 +173,7 @@ def segment_sums(values: Rows | Ints | Floats | Bools, start: Ints) -> Ints:
     return sums
 
 
-def missing_by_tier(state: State) -> list[int]:
+def missing_by_tier(state: EngineState) -> list[int]:
     """Replicas without a place by tier, the first tier first. Of two plans, the one with the smaller list is better."""
     levels, of = np.unique(state.prepared.tier, return_inverse=True)
     sums: list[int] = np.bincount(of, weights=state.missing, minlength=len(levels)).astype(int).tolist()

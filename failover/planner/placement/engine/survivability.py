@@ -5,20 +5,20 @@ from collections.abc import Iterable
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Ints, Prepared
-from failover.planner.placement.engine.problem import Domain, Problem, Survival
-from failover.planner.placement.engine.solution import Placement
+from failover.planner.placement.engine.problem import EngineProblem, SiteGroup, Survival
+from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import Engine
 
 
 def survivability(
-    problem: Problem, domains: Iterable[Domain], *, losses: bool = False
+    problem: EngineProblem, domains: Iterable[SiteGroup], *, losses: bool = False
 ) -> tuple[Survival, ...]:
     """One result for each domain, in their order. `losses`: also list the lost replicas by demand."""
     engine = Engine.of(problem)
     return tuple([lose_domain(engine, domain, losses=losses) for domain in domains])
 
 
-def lose_domain(engine: Engine, domain: Domain, *, losses: bool = False) -> Survival:
+def lose_domain(engine: Engine, domain: SiteGroup, *, losses: bool = False) -> Survival:
     """The result of losing this domain. Unknown sites are ignored."""
     prepared = engine.prepared
     sites = [name for name in domain.sites if name in prepared.site_index]
@@ -52,7 +52,7 @@ def _by_key(prepared: Prepared, replicas: Ints) -> tuple[tuple[str, int], ...]:
     )
 
 
-def _tightest(placement: Placement) -> tuple[str, float]:
+def _tightest(placement: ArraySolution) -> tuple[str, float]:
     """The resource with the least free share over the sites that take replicas; ("", 0) if there are none."""
     state, prepared = placement.state, placement.prepared
     capacity = prepared.capacity[state.takes].sum(axis=0)

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Prepared
-from failover.planner.placement.engine.problem import Demand, Finding, Site
+from failover.planner.placement.engine.problem import EngineDemand, EngineNote, EngineSite
 from failover.planner.placement.engine.state import segment_sums
 
 UTILISATION_MAX = 1.0
 
 
-def check(prepared: Prepared) -> tuple[Finding, ...]:
+def check(prepared: Prepared) -> tuple[EngineNote, ...]:
     """All findings, ordered by code and name."""
     found = [finding for site in prepared.sites for finding in _of_site(site)]
     names = segment_sums(prepared.named, prepared.start)
@@ -26,52 +26,52 @@ def check(prepared: Prepared) -> tuple[Finding, ...]:
             key for key, number in Counter(demand.key for demand in prepared.demands).items() if number > 1
         ]
         found += [
-            Finding(code="demand-twice", subject=key, sentence=f"{key} is in the problem more than once")
+            EngineNote(code="demand-twice", subject=key, sentence=f"{key} is in the problem more than once")
             for key in twice
         ]
     return tuple(sorted(found, key=lambda finding: (finding.code, finding.subject)))
 
 
-def _of_site(site: Site) -> Iterator[Finding]:
+def _of_site(site: EngineSite) -> Iterator[EngineNote]:
     if site.free is None:
-        yield Finding(
+        yield EngineNote(
             code="unknown-capacity",
             subject=site.name,
             sentence=f"the free capacity of {site.name} is unknown, so it takes no replicas",
         )
     for name, price in sorted(site.price.items()):
         if not np.isfinite(price) or price < 0:
-            yield Finding(
+            yield EngineNote(
                 code="absurd-price",
                 subject=site.name,
                 sentence=f"the price of {name} in {site.name} is {price}; it counts as 0",
             )
     if site.utilisation is not None and not 0 <= site.utilisation <= UTILISATION_MAX:
-        yield Finding(
+        yield EngineNote(
             code="absurd-utilisation",
             subject=site.name,
             sentence=f"the utilisation of {site.name} is {site.utilisation}, which is not between 0 and 1",
         )
 
 
-def _of_demand(demand: Demand, asks_nothing: bool, names: int, minimums: int) -> Iterator[Finding]:
+def _of_demand(demand: EngineDemand, asks_nothing: bool, names: int, minimums: int) -> Iterator[EngineNote]:
     """`names`: how many existing clusters its rules name. `minimums`: the sum of the minimums in its rules."""
     if asks_nothing:
-        yield Finding(
+        yield EngineNote(
             code="no-request",
             subject=demand.key,
             sentence=f"{demand.key} has no resource requests, so it is not placed",
             amount=demand.replicas,
         )
     if names == 0:
-        yield Finding(
+        yield EngineNote(
             code="no-site",
             subject=demand.key,
             sentence=f"the placement of {demand.key} lists no existing cluster",
             amount=demand.replicas,
         )
     if minimums > demand.replicas:
-        yield Finding(
+        yield EngineNote(
             code="minimum-above-total",
             subject=demand.key,
             sentence=f"the minimums of {demand.key} add up to {minimums}, more than its {demand.replicas} replicas",
