@@ -10,9 +10,8 @@ from failover.cli import exit_codes
 from failover.cli.directories import actor
 from failover.cli.exit_codes import Stop
 from failover.controller.clock import SystemClock
-from failover.controller.policy_watcher import PolicySource
-from failover.controller.state.releases import Releases
-from failover.controller.stored_policy import (
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.stored_policy import (
     STORE,
     PolicyRevision,
     StoredPolicySource,
@@ -21,7 +20,8 @@ from failover.controller.stored_policy import (
     revisions_in,
     save_revision,
 )
-from failover.controller.stored_teams import TeamStore
+from failover.controller.policies.stored_teams import TeamStore
+from failover.controller.state.releases import Releases
 from failover.model.errors import Conflict, PolicyError, UsageError
 from failover.model.ports import ReplicatedStore, Store
 from failover.model.reasons import Problem

@@ -19,8 +19,8 @@ from failover.controller.assembly import Host, assemble
 from failover.controller.clock import SystemClock
 from failover.controller.decisions.attaching import WayBack
 from failover.controller.notifications.stored_outbox import OUTBOX_KEY, with_new_pages
-from failover.controller.policy_watcher import PolicySource
-from failover.controller.stored_policy import StoredPolicySource
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.controller.watches.cause import Cause
 from failover.model.policy import Policy
 from failover.policy.endpoints import url_problem

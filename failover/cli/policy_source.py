@@ -62,7 +62,7 @@ def fetch_policy(place: Place, revision: int = 0) -> InForce:
 
 def policy_of(place: Place) -> "LoadResult":
     """The policy in force. Raises PolicyError, Stop."""
-    from failover.controller.stored_policy import noted_confinement, stored_policy
+    from failover.controller.policies.stored_policy import noted_confinement, stored_policy
     from failover.policy import load
     from failover.policy.confinement import load_bundle
 

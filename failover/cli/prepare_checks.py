@@ -7,7 +7,7 @@ from failover.cli import render
 from failover.cli.directories import Place
 from failover.cli.run_plan import confirm
 from failover.cli.zone_requests import ask_zone
-from failover.controller.zone_preparation import prepare_zone
+from failover.controller.diagnostics.zone_preparation import prepare_zone
 from failover.dnszones.route53.health_checks import OFF
 from failover.model import api
 

@@ -22,12 +22,12 @@ from failover.controller.adapters import open_ports
 from failover.controller.app import Controller
 from failover.controller.assembly import Host, assemble
 from failover.controller.decisions.single_probe import judge_once, probe_and_judge
-from failover.controller.policy_watcher import PolicySource
-from failover.controller.replica_requests import with_requests
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.replica_requests import with_requests
+from failover.controller.policies.stored_policy import StoredPolicySource, noted_confinement, stored_policy
 from failover.controller.state.caller import Caller
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.run_rows import run_row
-from failover.controller.stored_policy import StoredPolicySource, noted_confinement, stored_policy
 from failover.execution.guards.admission import is_automatic
 from failover.model import api
 from failover.model.codec import canonical_json, to_plain

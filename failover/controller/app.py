@@ -7,29 +7,26 @@ from datetime import datetime
 from functools import partial
 
 from failover.controller.automation.loop import AutomationLoop
-from failover.controller.baseline_keeper import COPY_EVERY_S, BaselineKeeper
 from failover.controller.decisions.attaching import WayBack
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.remote_commands import RemoteCommands, require_leader
 from failover.controller.decisions.verbs import read_message
 from failover.controller.drills.conductor import Conductor
 from failover.controller.drills.kept import kept_order
-from failover.controller.election import Election
-from failover.controller.fence_sweep import FenceSweep
-from failover.controller.fitness import Fitness
-from failover.controller.journal_reader import JournalReader
+from failover.controller.leading.election import Election
+from failover.controller.leading.fence_sweep import FenceSweep
+from failover.controller.leading.fitness import Fitness
+from failover.controller.leading.peers import Peers
+from failover.controller.leading.standby import Standby
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.own_vantage import OwnVantage
 from failover.controller.pace import Pace
-from failover.controller.peers import Peers
-from failover.controller.persistence import StatePersistence
-from failover.controller.policy_in_force import ActivePolicy
+from failover.controller.policies.policy_in_force import ActivePolicy
 from failover.controller.ports import Ports
 from failover.controller.runs.halted_runs import resume_or_abort
 from failover.controller.runs.resolver_checks import ResolverWatch
 from failover.controller.runs.runner import Runner
 from failover.controller.schedule.calendar import Calendar
-from failover.controller.standby import Standby
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
@@ -41,7 +38,10 @@ from failover.controller.status.drills import drills_row
 from failover.controller.status.outlook import Outlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.unserved import Unserved
-from failover.controller.store_upkeep import StoreOnDisk, StoreUpkeep
+from failover.controller.storage.baseline_keeper import COPY_EVERY_S, BaselineKeeper
+from failover.controller.storage.journal_reader import JournalReader
+from failover.controller.storage.persistence import StatePersistence
+from failover.controller.storage.store_upkeep import StoreOnDisk, StoreUpkeep
 from failover.controller.watches.blindness import BlindnessWatch
 from failover.controller.watches.cause import Cause
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch

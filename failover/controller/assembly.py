@@ -19,23 +19,21 @@ from failover.controller.decisions.remote_commands import RemoteCommands
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.drills.commands import DrillCommands, Execute
 from failover.controller.drills.conductor import Conductor
-from failover.controller.election import Election
-from failover.controller.fence_sweep import FenceSweep
-from failover.controller.fitness import Fitness
-from failover.controller.journal_reader import JournalReader
+from failover.controller.leading.election import Election
+from failover.controller.leading.fence_sweep import FenceSweep
+from failover.controller.leading.fitness import Fitness
+from failover.controller.leading.peers import Peers
+from failover.controller.leading.standby import Standby
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.own_vantage import OwnVantage
 from failover.controller.pace import Pace
-from failover.controller.peers import Peers
-from failover.controller.persistence import StatePersistence
-from failover.controller.policy_in_force import ActivePolicy, OpenTargets
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_in_force import ActivePolicy, OpenTargets
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.renderings import open_incident
 from failover.controller.ports import Ports
-from failover.controller.renderings import open_incident
 from failover.controller.runs.runner import Runner
 from failover.controller.schedule.calendar import Calendar
 from failover.controller.schedule.jobs import live_problems
-from failover.controller.standby import Standby
 from failover.controller.state.check_intake import CheckIntake
 from failover.controller.state.context import Context
 from failover.controller.state.leadership import Leadership
@@ -43,6 +41,8 @@ from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.service import ServiceRows
+from failover.controller.storage.journal_reader import JournalReader
+from failover.controller.storage.persistence import StatePersistence
 from failover.controller.watches.cause import Cause
 from failover.health import initial_state
 from failover.model import api

@@ -114,7 +114,7 @@ def foremost_run(status: Status, now: float) -> RunRow | None:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterRow:
+class ClusterLine:
     """`votes`: for each vantage, its vote on the data plane and on the control plane."""
 
     cluster: ClusterRow
@@ -132,7 +132,7 @@ class RegionRow:
     ready: str | None
 
 
-def fleet_rows(status: Status) -> tuple[list[ClusterRow], list[RegionRow]]:
+def fleet_rows(status: Status) -> tuple[list[ClusterLine], list[RegionRow]]:
     """Clusters with trouble come first. In a large fleet the healthy ones fold into a line for each region."""
     ordered = sorted(status["clusters"], key=lambda one: (one["verdict"] not in NOT_SERVING, not _tone(one)))
     large = len(ordered) > FOLD_ABOVE
@@ -145,7 +145,7 @@ def fleet_rows(status: Status) -> tuple[list[ClusterRow], list[RegionRow]]:
     troubled = {one["region"] for one in single}
     return (
         [
-            ClusterRow(
+            ClusterLine(
                 cluster=one,
                 tone=_tone(one),
                 votes=_votes(one, vantages) if at < CLUSTERS_MAX else [],

@@ -14,25 +14,25 @@ from failover.kube.apply.checks import check_object_rights
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import StatusReader, read_readiness
 from failover.kube.apply.removal import ObjectRemover
-from failover.kube.claims import Claims
+from failover.kube.capacity.scheduling import NodePools
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import Connection, Transport
-from failover.kube.cron_jobs import CronJobs
 from failover.kube.direct import DirectRequests
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE, FENCE_PATH, epoch_of
 from failover.kube.fence_copies import read_copy, write_copy
-from failover.kube.follower import Follower
-from failover.kube.inventory import assemble
-from failover.kube.neighbours import workloads_beside
-from failover.kube.objects import object_path, path_of_autoscaler, selector_text, workload_state
-from failover.kube.reader import Reader
-from failover.kube.rights import FenceProof, check_rights, prove_fence
-from failover.kube.scale_bodies import after_scale, from_number_to_number, scaled_event
-from failover.kube.scaled_objects import pause_patch
-from failover.kube.scheduling import NodePools
-from failover.kube.stream import NEVER
-from failover.kube.template_shapes import PodTemplate
-from failover.kube.watching import WorkloadWatches
+from failover.kube.permissions.rights import FenceProof, check_rights, prove_fence
+from failover.kube.reading.follower import Follower
+from failover.kube.reading.inventory import assemble
+from failover.kube.reading.neighbours import workloads_beside
+from failover.kube.reading.reader import Reader
+from failover.kube.reading.stream import NEVER
+from failover.kube.reading.template_shapes import PodTemplate
+from failover.kube.reading.watching import WorkloadWatches
+from failover.kube.workloads.claims import Claims
+from failover.kube.workloads.cron_jobs import CronJobs
+from failover.kube.workloads.objects import object_path, path_of_autoscaler, selector_text, workload_state
+from failover.kube.workloads.scale_bodies import after_scale, from_number_to_number, scaled_event
+from failover.kube.workloads.scaled_objects import pause_patch
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
 from failover.model.cron_jobs import CronJobState

@@ -6,10 +6,10 @@ from typing import Any
 
 import aiohttp
 
-from failover.kube.access import GrantedPermissions
 from failover.kube.connection.responses import error_of_exception, error_of_response
 from failover.kube.connection.transport import READ_TIMEOUT_S, ApiResponse, Transport
-from failover.kube.rights import MERGE, missing_rights
+from failover.kube.permissions.access import GrantedPermissions
+from failover.kube.permissions.rights import MERGE, missing_rights
 from failover.model.errors import Conflict
 from failover.model.ids import ClusterName
 from failover.model.inventory import RightProblem

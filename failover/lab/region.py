@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from failover.kube.rbac import fence_policy
+from failover.kube.permissions.rbac import fence_policy
 from failover.lab.certificates import server_context
 from failover.lab.control import listen
 from failover.lab.database.operator import Operator

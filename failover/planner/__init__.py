@@ -7,11 +7,11 @@ planner leaves an application out only where its own part cannot be planned safe
 from failover.planner.explain import blast_radius
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.differences import Intended, compare
+from failover.planner.moves.preparation import end_preparation
 from failover.planner.planning import plan
-from failover.planner.preparation import end_preparation
 from failover.planner.steps.assumptions import check_assumptions
 from failover.planner.steps.widen import widen
-from failover.planner.survival import Survivability, survivability
+from failover.planner.what_if.survival import Survivability, survivability
 
 __all__ = [
     "Difference",

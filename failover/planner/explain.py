@@ -8,8 +8,8 @@ from failover.model.objects import ObjectAction
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
-from failover.planner.connections import connection_sentences
 from failover.planner.fleet_view import published_values
+from failover.planner.moves.connections import connection_sentences
 
 
 def blast_radius(plan: Plan, policy: Policy) -> tuple[str, ...]:

@@ -18,10 +18,10 @@ from failover.model.records import RecordSet, RecordType, ZoneState
 from failover.model.resting import Spares
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.verdict import SignalState, Verdict, VerdictKind
+from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.databases.beside import Standbys, with_writers
 from failover.planner.databases.deciding import AWAY, decide, resting_writer
 from failover.planner.databases.situation import Decision
-from failover.planner.latest_probes import LatestProbes
 from failover.planner.objects.creation import Creations, creations, with_empty_workloads
 from failover.planner.objects.residents import as_empty, companions, is_resident, on_standby
 from failover.planner.target.cluster_replicas import OpenMoves, spare_replicas

@@ -12,41 +12,41 @@ from failover.model.reasons import Refusal
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.verdict import VerdictKind
-from failover.planner.connections import with_connection_drain
-from failover.planner.cron_jobs import with_cron_jobs
+from failover.planner.clients.failing_checks import plan_with_failing_last, unless_check_fails
+from failover.planner.clients.spared_clients import unless_clients_suffer
 from failover.planner.databases.deciding import situations_of
 from failover.planner.databases.deposed import plan_rejoin
 from failover.planner.databases.leaving import plan_with_followers
 from failover.planner.databases.parts import with_databases
 from failover.planner.databases.together import in_order
-from failover.planner.deploy import plan_deploy
 from failover.planner.explain import totals
 from failover.planner.failback.jointly import plan_returns
-from failover.planner.failing_checks import plan_with_failing_last, unless_check_fails
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.losses import Eligibility, placement_requests
-from failover.planner.missing_workloads import with_missing_workloads
+from failover.planner.intended.missing_workloads import with_missing_workloads
+from failover.planner.moves.connections import with_connection_drain
+from failover.planner.moves.losses import Eligibility, placement_requests
+from failover.planner.moves.preparation import only_additions
+from failover.planner.moves.relocation import plan_relocation
 from failover.planner.objects.creation import create_before_scale
+from failover.planner.objects.cron_jobs import with_cron_jobs
+from failover.planner.objects.deploy import plan_deploy
 from failover.planner.objects.removal import plan_removal
 from failover.planner.objects.residents import keep_residents
 from failover.planner.placement.adapter import JointPlacement
+from failover.planner.placement.eligibility import target_refusal, target_refusals
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.free_room import free_room
-from failover.planner.preparation import only_additions
 from failover.planner.rebalance import plan_rebalance
 from failover.planner.records.record_changes import clusters_behind
-from failover.planner.relocation import plan_relocation
-from failover.planner.spared_clients import unless_clients_suffer
+from failover.planner.records.zone_repair import plan_names
 from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
 from failover.planner.steps.split import within_share
 from failover.planner.target.lost_moves import stranded_writers
 from failover.planner.target.recording import resting_rows
-from failover.planner.targets import target_refusal, target_refusals
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together
-from failover.planner.zone_repair import plan_names
 
 
 def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:

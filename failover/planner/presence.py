@@ -4,8 +4,8 @@ from enum import Enum, auto
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
+from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
-from failover.planner.needs import clients_in
 
 
 class Presence(Enum):

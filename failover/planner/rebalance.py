@@ -17,21 +17,21 @@ from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import Step
 from failover.model.text import some
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
 from failover.planner.intended.overload import needed_replicas
-from failover.planner.losses import Eligibility, Loss, PlacementRequest, asked_by, candidates
-from failover.planner.needs import clients_in, need_of
+from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, asked_by, candidates
 from failover.planner.placement.adapter import problem_of
+from failover.planner.placement.eligibility import broken_there, cordon_of
 from failover.planner.placement.engine.problem import Why
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import placement_reason
 from failover.planner.records.record_changes import Traffic, plan_traffic
-from failover.planner.service import service
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
 from failover.planner.target.lost_moves import emptied_by_lost_move
-from failover.planner.targets import broken_there, cordon_of
 from failover.planner.together.groups import Group, Replicas, groups_of, runs_in_each
 from failover.planner.together.rebalancing import (
     Opening,

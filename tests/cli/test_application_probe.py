@@ -10,8 +10,8 @@ import yaml
 
 from failover.cli.membership.application_probe import ProposedProbe, propose_probe
 from failover.cli.membership.first_policies import probe_text
-from failover.kube.routes import IngressRoute, RouteRequest
-from failover.kube.survey import Running
+from failover.kube.joining.routes import IngressRoute, RouteRequest
+from failover.kube.joining.survey import Running
 from failover.model.policy import WorkloadRef
 from failover.probes.tls import context_for
 from tests.probes.servers import HOST, Authority, site

@@ -15,8 +15,8 @@ from failover.cli.actions.zones import _decided, show_status, show_verification
 from failover.cli.directories import Place
 from failover.cli.prepare_checks import prepare_checks
 from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.zone_checks import drift_since
 from failover.controller.watches.drift import drifted
-from failover.controller.zone_checks import drift_since
 from failover.dnszones.clouddns.zone import CloudDNSZone
 from failover.model.changes import EffectResult
 from failover.model.errors import Unavailable, UsageError

@@ -14,7 +14,7 @@ import yaml
 from failover.cli import exit_codes, run_plan
 from failover.cli.commands.zones import dns_prepare
 from failover.cli.exit_codes import Stop
-from failover.controller.zone_preparation import prepare_zone
+from failover.controller.diagnostics.zone_preparation import prepare_zone
 from failover.lab.providers.route53_checks import check_passes
 from failover.model import api
 from failover.model.errors import TargetError, UsageError

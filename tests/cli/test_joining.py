@@ -10,9 +10,9 @@ from failover.cli.membership.endpoint import private_ranges
 from failover.cli.membership.files import document_text
 from failover.cli.membership.first_policies import application_text
 from failover.cli.membership.probe import request_probe
-from failover.kube.growth import GUESS, Growth
-from failover.kube.owner import WayIn
-from failover.kube.survey import Running
+from failover.kube.capacity.growth import GUESS, Growth
+from failover.kube.joining.owner import WayIn
+from failover.kube.joining.survey import Running
 from failover.model.policy import WorkloadRef
 from tests.probes.servers import HOST, Authority, closed_port, site
 

@@ -1,6 +1,6 @@
 """What `validate --live` takes from the vantages of a running controller."""
 
-from failover.controller.live_check import seen_by_vantages
+from failover.controller.diagnostics.live_check import seen_by_vantages
 from failover.health.votes import HIDDEN
 from tests.cli.statuses import Row, healthy_fleet
 

@@ -10,7 +10,7 @@ from failover.controller.status.survivability import sentence_of, survivability_
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
 from failover.planner import Survivability
-from failover.planner.survival import Idle
+from failover.planner.what_if.survival import Idle
 from tests.telemetry.test_sinks import FOUND, outcome
 
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.controller.database_checks import check_database
+from failover.controller.diagnostics.database_checks import check_database
 from failover.health.replication import after_answer
 from failover.lab.twins.database import TwinDriver
 from failover.model.databases import Driver, Promote

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from failover.kube.apply.bodies import fitted
-from failover.kube.scaled_objects import PAUSED_REPLICAS, is_paused_by_us, paused
+from failover.kube.workloads.scaled_objects import PAUSED_REPLICAS, is_paused_by_us, paused
 from failover.lab.virtual import run_virtual
 from tests.policy.manifests.web import service, thing, workload
 from tests.support.served_fleet import WITH_STANDBY, ServedFleet, served

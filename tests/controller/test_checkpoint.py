@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from failover.controller import journal_reader
 from failover.controller.state import journal_state
 from failover.controller.state.checkpoint import CHECKPOINT_KEY, FORMAT, frozen, state_in, text_of
 from failover.controller.state.journal_state import JournalState
 from failover.controller.state.run_history import RunHistory
+from failover.controller.storage import journal_reader
 from failover.lab.virtual import run_virtual
 from failover.model.codec import from_plain
 from failover.model.journal import JournalEntry

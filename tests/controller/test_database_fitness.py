@@ -2,7 +2,7 @@
 
 import asyncio
 
-from failover.controller.fitness import Fitness
+from failover.controller.leading.fitness import Fitness
 from failover.model.fitness import DATABASE
 from failover.supervision import cancel_and_wait
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.kube.scaled_objects import PAUSED, PAUSED_REPLICAS
+from failover.kube.workloads.scaled_objects import PAUSED, PAUSED_REPLICAS
 from failover.lab.virtual import run_virtual
 from tests.controller.test_autoscalers import scaled_object
 from tests.policy.manifests.web import thing, workload

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_watcher import PolicySource
 from failover.lab.virtual import run_virtual
 from failover.model.errors import UsageError
 from failover.model.ids import ApplicationName, ClusterName

@@ -2,7 +2,7 @@
 
 import json
 
-from failover.controller.persistence import INVENTORY_KEY
+from failover.controller.storage.persistence import INVENTORY_KEY
 from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs

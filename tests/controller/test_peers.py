@@ -1,6 +1,6 @@
 """The controllers that the status lists."""
 
-from failover.controller.peers import Note, _drop_observations
+from failover.controller.leading.peers import Note, _drop_observations
 from failover.lab.virtual import run_virtual
 from failover.model.ids import VantageName
 from failover.model.observation import VantageReport

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_watcher import PolicySource
 from failover.lab.certificates import write_certificates
 from failover.model.errors import PolicyError
 from failover.model.policy import Policy
@@ -130,7 +130,7 @@ def test_certificates_stay_with_the_policy_that_named_them(folder: Path) -> None
 def test_a_ca_bundle_that_vanishes_is_reported_as_a_problem(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from failover.controller import policy_watcher
+    from failover.controller.policies import policy_watcher
 
     def vanishing(directory: Path, **options: Any) -> object:
         result = loaded(directory, **options)

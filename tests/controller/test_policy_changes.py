@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from failover.controller.decisions.policy_commands import PolicyCommands
+from failover.controller.policies.stored_policy import StoredPolicySource, revisions_in
 from failover.controller.state.caller import Caller
-from failover.controller.stored_policy import StoredPolicySource, revisions_in
 from failover.lab.virtual import run_virtual
 from failover.model import api
 from failover.model.errors import Refused

@@ -12,7 +12,8 @@ from failover.cli.actions.history import verify_chain
 from failover.cli.actions.journal_reading import journal_state
 from failover.cli.directories import local_place
 from failover.cli.exit_codes import Stop
-from failover.controller import journal_reader, retention
+from failover.controller import retention
+from failover.controller.storage import journal_reader
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.errors import StoreDoubt
 from failover.model.journal import RunState

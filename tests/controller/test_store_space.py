@@ -6,9 +6,9 @@ from unittest.mock import Mock
 import pytest
 
 from failover.controller.decisions.policy_commands import PolicyCommands
-from failover.controller.peers import Note
+from failover.controller.leading.peers import Note
+from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.controller.state.caller import Caller
-from failover.controller.stored_policy import StoredPolicySource
 from failover.lab.virtual import run_virtual
 from failover.model import api
 from failover.model.codec import to_plain

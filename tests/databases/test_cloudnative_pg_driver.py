@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.database_checks import check_database
+from failover.controller.diagnostics.database_checks import check_database
 from failover.databases.cloudnative_pg.driver import RESTART_DUE_S, CloudNativePGDriver
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.config import ClusterConfig

@@ -17,7 +17,7 @@ from failover.databases.patroni.driver import PatroniDriver
 from failover.databases.patroni.stateful_set import FENCED_REPLICAS
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.config import ClusterConfig
-from failover.kube.rbac import manifest
+from failover.kube.permissions.rbac import manifest
 from failover.model.databases import Database, DatabaseMember, Driver
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, TargetError, Unavailable
 from failover.model.replication import Handover, MemberRole

@@ -16,8 +16,8 @@ import pytest
 import trustme
 from aiohttp import web
 
-from failover.controller.zone_discovery import discover
-from failover.controller.zone_selftest import STALE_FENCE, selftest
+from failover.controller.diagnostics.zone_discovery import discover
+from failover.controller.diagnostics.zone_selftest import STALE_FENCE, selftest
 from failover.dnszones import open_zone
 from failover.dnszones.cloudflare.zone import BALANCERS_DENIED_S, BALANCERS_EVERY_S
 from failover.model.errors import (

@@ -8,8 +8,8 @@ from typing import Any
 import dns.rcode
 import pytest
 
-from failover.controller.scratch_zone import ScratchZone
-from failover.controller.zone_selftest import (
+from failover.controller.diagnostics.scratch_zone import ScratchZone
+from failover.controller.diagnostics.zone_selftest import (
     BY_ADDRESS,
     BY_CHECK,
     BY_WEIGHT,

@@ -37,8 +37,8 @@ from failover.model.verdict import (
     VoteView,
 )
 from failover.planner import plan as make_plan
+from failover.planner.clients.service import Need
 from failover.planner.records.clients import Clients
-from failover.planner.service import Need
 from tests.support.policies import NAME, WEB, policy
 
 WALL = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)

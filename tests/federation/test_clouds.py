@@ -14,7 +14,7 @@ import yaml
 
 from failover.cli import exit_codes as exits
 from failover.controller.clock import SystemClock
-from failover.kube.owner import OwnedCluster, owners_config
+from failover.kube.joining.owner import OwnedCluster, owners_config
 from tests.federation.newcomer import Newcomer, deployment, thing
 from tests.servers.kubernetes.controlplane import ADMIN, ControlPlane, running, write_kubeconfig
 

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from failover.cli import exit_codes as exits
-from failover.kube.reader import SINGLE_GETS_MAX
+from failover.kube.reading.reader import SINGLE_GETS_MAX
 from tests.federation.newcomer import Newcomer, deployment, thing
 from tests.servers.kubernetes.controlplane import ADMIN, ControlPlane, running
 

@@ -12,7 +12,7 @@ import yaml
 from failover.kube.apply.client import APPLY
 from failover.kube.cluster import MERGE
 from failover.kube.fence import OBJECTS_FENCE
-from failover.kube.rbac import manifest
+from failover.kube.permissions.rbac import manifest
 from failover.lab.twins.objects import TwinObjects, address_of
 from failover.model.changes import ObjectChange, RaiseFence
 from failover.model.errors import FencedOff, TargetError

@@ -13,8 +13,8 @@ from failover.controller.clock import SystemClock
 from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.kubeconfig import read_config
 from failover.kube.fence import FENCE_NAME
-from failover.kube.objects import autoscaler_path, object_path
-from failover.kube.rbac import fence_policy, manifest
+from failover.kube.permissions.rbac import fence_policy, manifest
+from failover.kube.workloads.objects import autoscaler_path, object_path
 from failover.lab.certificates import write_certificates
 from failover.lab.kubeapi.access import EVERYTHING, TokenTable
 from failover.lab.kubeapi.kubelets import Kubelets

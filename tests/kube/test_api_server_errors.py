@@ -13,10 +13,10 @@ import pytest
 from aiohttp import web
 
 from failover.controller.clock import SystemClock
-from failover.kube import reader
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection import transport
 from failover.kube.connection.responses import Forbidden
+from failover.kube.reading import reader
 from failover.model.changes import RaiseFence, ScaleChange
 from failover.model.errors import (
     Conflict,

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from failover.controller.clock import SystemClock
-from failover.kube.claims import Claims
-from failover.kube.objects import workload_state
+from failover.kube.workloads.claims import Claims
+from failover.kube.workloads.objects import workload_state
 from failover.model.errors import LocalFault, NotFound
 from failover.model.policy import WorkloadRef
 

@@ -13,7 +13,7 @@ import yaml
 
 from failover.kube.cluster import MERGE
 from failover.kube.fence import NEWER_EPOCH
-from failover.kube.rbac import manifest
+from failover.kube.permissions.rbac import manifest
 from failover.model.baselines import COPY_BYTES_MAX
 from failover.model.changes import CronJobChange, RaiseFence
 from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rejected

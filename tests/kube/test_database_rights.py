@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from failover.controller.database_checks import scaled_members
-from failover.kube.rbac import manifest
+from failover.controller.diagnostics.database_checks import scaled_members
+from failover.kube.permissions.rbac import manifest
 from failover.model.databases import DatabaseMember, Driver
 from failover.model.rbac import Right, rules_of
 from tests.support.database_fleet import NORTH, SOUTH, database_policy

@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 import yaml
 
-from failover.controller.live_check import workload_warnings
+from failover.controller.diagnostics.live_check import workload_warnings
 from failover.kube.cluster import MERGE, KubeCluster
-from failover.kube.objects import autoscaler_path, object_path
+from failover.kube.workloads.objects import autoscaler_path, object_path
 from failover.model.policy import WorkloadRef
 from tests.kube.places import open_with
 from tests.servers.kubernetes.controlplane import ControlPlane

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from failover.kube import follower, tables
 from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.responses import NoAnswer
-from failover.kube.objects import list_path, object_path
-from failover.kube.reader import Reader
-from failover.kube.tables import TooManyPods, differences
+from failover.kube.reading import follower, tables
+from failover.kube.reading.reader import Reader
+from failover.kube.reading.tables import TooManyPods, differences
+from failover.kube.workloads.objects import list_path, object_path
 from failover.lab.free_ports import free_ports
 from failover.model.errors import OutcomeUnknown, TargetError
 from failover.model.policy import WorkloadRef

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.growth import Growth, as_quantities, of_node_groups, of_node_pools, overestimate
+from failover.kube.capacity.growth import Growth, as_quantities, of_node_groups, of_node_pools, overestimate
 
 TAINTED = {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}
 STATUS = """\

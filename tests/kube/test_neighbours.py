@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from failover.kube.fence import APPLICATION_LABEL
-from failover.kube.objects import list_path, object_path
+from failover.kube.workloads.objects import list_path, object_path
 from failover.model.errors import LocalFault
 from failover.model.policy import WorkloadRef
 from tests.federation.newcomer import deployment

@@ -6,16 +6,16 @@ from typing import Any
 
 import pytest
 
-from failover.kube.new_replicas import PodEnvironment
-from failover.kube.nodes import free_nodes
-from failover.kube.objects import workload_state
-from failover.kube.pages import PageDecoder
-from failover.kube.pods import PodsSeen
-from failover.kube.quotas import Quotas
-from failover.kube.scheduling import NodePools
-from failover.kube.shapes import Node, Pod
-from failover.kube.tables import NodeTable, PodTable
-from failover.kube.template_shapes import LimitRange, ResourceQuota
+from failover.kube.capacity.new_replicas import PodEnvironment
+from failover.kube.capacity.nodes import free_nodes
+from failover.kube.capacity.quotas import Quotas
+from failover.kube.capacity.scheduling import NodePools
+from failover.kube.reading.pages import PageDecoder
+from failover.kube.reading.shapes import Node, Pod
+from failover.kube.reading.tables import NodeTable, PodTable
+from failover.kube.reading.template_shapes import LimitRange, ResourceQuota
+from failover.kube.workloads.objects import workload_state
+from failover.kube.workloads.pods import PodsSeen
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.policy import WorkloadRef

@@ -18,7 +18,7 @@ from failover.controller.clock import SystemClock
 from failover.kube.connection import oidc
 from failover.kube.connection.credentials import Credentials
 from failover.kube.connection.kubeconfig import read_config
-from failover.kube.owner import owners_config
+from failover.kube.joining.owner import owners_config
 from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
 from tests.cli.running import failover

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from failover.kube.pages import PageDecoder, in_turn
-from failover.kube.shapes import Pod
+from failover.kube.reading.pages import PageDecoder, in_turn
+from failover.kube.reading.shapes import Pod
 
 PODS = PageDecoder(Pod)
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.pod_requests import template_requests
+from failover.kube.capacity.pod_requests import template_requests
 from failover.model.resources import Resources
 
 

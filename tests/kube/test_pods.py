@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from failover.kube.pages import PageDecoder
-from failover.kube.pods import WORDS_MAX, PodsSeen, plain
-from failover.kube.shapes import Pod
-from failover.kube.tables import PodTable
+from failover.kube.reading.pages import PageDecoder
+from failover.kube.reading.shapes import Pod
+from failover.kube.reading.tables import PodTable
+from failover.kube.workloads.pods import WORDS_MAX, PodsSeen, plain
 from failover.model.inventory import WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
 from failover.model.time import Now

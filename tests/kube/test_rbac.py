@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import yaml
 
-from failover.kube import spare_roles
 from failover.kube.apply.rights import plural_of
-from failover.kube.permission_table import helpful_rights, needed_rights
-from failover.kube.rbac import manifest, namespaces_elsewhere
+from failover.kube.permissions import spare_roles
+from failover.kube.permissions.rbac import manifest, namespaces_elsewhere
+from failover.kube.permissions.table import helpful_rights, needed_rights
 from failover.lab.kubeapi.kinds import KINDS
 from failover.model.objects import Manifests, ObjectRef
 from failover.model.policy import PlacementRule

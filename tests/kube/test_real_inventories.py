@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from failover.kube.cluster import MERGE, KubeCluster
-from failover.kube.objects import object_path
-from failover.kube.rbac import manifest
+from failover.kube.permissions.rbac import manifest
+from failover.kube.workloads.objects import object_path
 from failover.model.policy import WorkloadRef
 from tests.kube.places import WEB, apply_document, open_with
 from tests.servers.kubernetes.controlplane import ControlPlane

@@ -4,7 +4,7 @@ import json
 from datetime import UTC, datetime
 
 from failover.kube.cluster import MERGE
-from failover.kube.objects import object_path
+from failover.kube.workloads.objects import object_path
 from failover.model.inventory import WorkloadState
 from failover.model.replica_owner import LastWrite, Owner, SeenNumber, owner_of
 from tests.kube.places import change, permit

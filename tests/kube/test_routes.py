@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.routes import IngressRoute, example_path, routes_of
+from failover.kube.joining.routes import IngressRoute, example_path, routes_of
 from tests.federation.newcomer import thing
 
 SERVICES = [

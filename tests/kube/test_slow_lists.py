@@ -8,9 +8,9 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from failover.kube.connection.responses import ListExpired, NoAnswer
-from failover.kube.follower import LISTS_MAX, Follower, place_to_list
-from failover.kube.reader import Reader
-from failover.kube.stream import NEVER
+from failover.kube.reading.follower import LISTS_MAX, Follower, place_to_list
+from failover.kube.reading.reader import Reader
+from failover.kube.reading.stream import NEVER
 from failover.lab.virtual import run_virtual
 from failover.model.errors import TargetError
 from failover.model.time import EPOCH_START, Now

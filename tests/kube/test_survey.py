@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.survey import infrastructure_of, survey
+from failover.kube.joining.survey import infrastructure_of, survey
 from tests.federation.newcomer import deployment
 
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from failover.kube import questions
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection import transport
+from failover.kube.reading import questions
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
 from failover.model.policy import WorkloadRef
 from tests.kube.places import WEB

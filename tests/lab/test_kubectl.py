@@ -11,7 +11,7 @@ import pytest
 import trustme
 import yaml
 
-from failover.kube.rbac import manifest
+from failover.kube.permissions.rbac import manifest
 from failover.lab.kubeapi.access import EVERYTHING, AccessRule, TokenTable
 from failover.lab.kubeapi.kinds import KINDS
 from failover.lab.kubeapi.kubelets import Kubelets

@@ -12,7 +12,7 @@ from failover.model.records import RecordChange
 from failover.model.zones import Publish
 from failover.planner.fleet_view import published_values
 from failover.planner.records.moved_clients import moved_clients
-from failover.planner.survival import survivability
+from failover.planner.what_if.survival import survivability
 from tests.planner.fleet import (
     EAST,
     NORTH,

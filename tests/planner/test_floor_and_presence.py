@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover.planner.floor import keeps_floor
+from failover.planner.clients.floor import keeps_floor
 from failover.planner.presence import Presence
 
 

@@ -7,9 +7,9 @@ from failover.model.inventory import Demand
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import PlacementRule
 from failover.model.zones import Publish
+from failover.planner.clients.service import Need, service
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
-from failover.planner.service import Need, service
 from tests.planner.fleet import (
     EAST,
     NORTH,

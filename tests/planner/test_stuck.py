@@ -10,7 +10,7 @@ from failover.model.plan import Plan
 from failover.model.policy import OnShortage
 from failover.model.resources import Resources
 from failover.model.steps import Phase, ScaleStep, WaitReadyStep
-from failover.planner.stuck import patience_s
+from failover.planner.moves.stuck import patience_s
 from tests.planner.fleet import NOW, World, application, entry, ref, state, totals
 
 READ_S = 5.0

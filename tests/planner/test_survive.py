@@ -11,7 +11,7 @@ from failover.model.ids import Domain, DomainKind
 from failover.model.policy import OnShortage
 from failover.model.verdict import VerdictKind
 from failover.planner import survivability
-from failover.planner.survival import LossOutcome
+from failover.planner.what_if.survival import LossOutcome
 from tests.planner.fleet import (
     THREE,
     World,

@@ -7,7 +7,7 @@ from failover.model.observation import Outcome
 from failover.model.policy import VantageEntry
 from failover.model.verdict import Judgement, Vote, VoteView
 from failover.planner import Survivability, survivability
-from failover.planner.witnesses import blind_vantages, lost_by_cordon, needed_vantages, unseen_losses
+from failover.planner.what_if.witnesses import blind_vantages, lost_by_cordon, needed_vantages, unseen_losses
 from tests.planner.fleet import NOW, THREE, World, application
 
 FIVE = ("far", "off", *THREE)

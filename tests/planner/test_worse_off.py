@@ -11,10 +11,10 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage, VantageEntry
 from failover.model.records import RecordChange
 from failover.model.verdict import VerdictKind, Vote, VoteView
+from failover.planner.clients.latest_probes import LatestProbes
+from failover.planner.clients.worse_off import ServedShares
 from failover.planner.fleet_view import published_values
-from failover.planner.latest_probes import LatestProbes
 from failover.planner.records.clients import clients_of
-from failover.planner.worse_off import ServedShares
 from tests.planner.fleet import (
     EAST,
     NORTH,

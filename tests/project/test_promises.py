@@ -32,10 +32,10 @@ IMPURE = {
 SUPERVISORS = {
     "failover/kube/connect.py",  # one kubeconfig that breaks closes no other cluster
     "failover/cli/main.py",
-    "failover/controller/election.py",  # gives the lease up, and raises again
+    "failover/controller/leading/election.py",  # gives the lease up, and raises again
     "failover/supervision.py",
     "failover/probes/cadence.py",
-    "failover/controller/policy_watcher.py",
+    "failover/controller/policies/policy_watcher.py",
     "failover/controller/state/observed.py",  # one adapter that breaks stops no other zone
     "failover/controller/runs/runner.py",  # a round that breaks is told, and not begun again at once
 }

@@ -4,7 +4,7 @@ import json
 import sys
 from pathlib import Path
 
-from failover.controller.stored_policy import PolicyRevision, save_revision
+from failover.controller.policies.stored_policy import PolicyRevision, save_revision
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.policy import load

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from failover.controller.stored_policy import read_bundle, revisions_in
-from failover.controller.stored_teams import TeamStore
+from failover.controller.policies.stored_policy import read_bundle, revisions_in
+from failover.controller.policies.stored_teams import TeamStore
 from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.codec import canonical_json

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from failover.kube.rbac import manifest, shipped_namespaces
+from failover.kube.permissions.rbac import manifest, shipped_namespaces
 from failover.lab.presets import make_lab
 from failover.lab.processes import LabProcesses
 from failover.lab.topology import ZONE, workload_names

@@ -15,8 +15,8 @@ import pytest
 import yaml
 
 from failover.cli import exit_codes as exits
+from failover.controller.policies.stored_policy import REVISIONS_KEY
 from failover.controller.state.operator_state import PEOPLE_KEY
-from failover.controller.stored_policy import REVISIONS_KEY
 from failover.model import api
 from failover.store.reader import open_reader
 from tests.federation.worlds import write_files

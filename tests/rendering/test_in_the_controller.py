@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_watcher import PolicySource
 from failover.model.policy import Policy
 from tests.policy.manifests.web import CONFIG, WEB, write
 from tests.rendering.folders import overlay_at, stand_in

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_watcher import PolicySource
 from failover.lab.scenario import ScenarioError
 from failover.lab.simulation.expectations import ChangeRecorder, unmet_expectations
 from failover.lab.simulation.fleet import build_policy

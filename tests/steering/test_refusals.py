@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.live_check import check_zone
+from failover.controller.diagnostics.live_check import check_zone
 from failover.dnszones import open_zone, open_zones
 from failover.dnszones.route53.zone import Route53Zone
 from failover.lab.twins.store import StoreDisk, TwinStore

@@ -6,7 +6,7 @@ from typing import Any, cast
 import grpc
 import pytest
 
-from failover.controller.standby import Standby
+from failover.controller.leading.standby import Standby
 from failover.model.errors import NoQuorum
 from failover.store.address import parse_address
 from failover.store.etcd.client import Client

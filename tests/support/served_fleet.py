@@ -15,10 +15,10 @@ from typing import Any
 from aiohttp import web
 from yarl import URL
 
-from failover.kube import scaled_objects as keda
 from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import ApiResponse, BeforeSend
+from failover.kube.workloads import scaled_objects as keda
 from failover.lab.kubeapi.access import EVERYTHING, TokenTable
 from failover.lab.kubeapi.kinds import CUSTOM, Kind
 from failover.lab.kubeapi.kubelets import Kubelets

@@ -11,7 +11,7 @@ import yaml
 
 from failover.cli import exit_codes
 from failover.controller.clock import SystemClock
-from failover.controller.zone_selftest import selftest
+from failover.controller.diagnostics.zone_selftest import selftest
 from failover.dnszones.switches.port import Board
 from failover.model.errors import OutcomeUnknown
 from failover.store.schema import FILE_NAME

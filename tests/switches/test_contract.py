@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from failover.controller.live_check import check_zone
+from failover.controller.diagnostics.live_check import check_zone
 from failover.dnszones.switches.port import Board
 from failover.model.errors import (
     Conflict,

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.live_check import check_zone
+from failover.controller.diagnostics.live_check import check_zone
 from failover.dnszones.switches import arc
 from failover.lab.providers.cloudflare_lb import id_of
 from failover.lab.providers.switches import MemberSetup

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from failover.controller.clock import SystemClock
-from failover.controller.stored_teams import TeamRevision, TeamStore
+from failover.controller.policies.stored_teams import TeamRevision, TeamStore
 from failover.model.codec import canonical_json
 from failover.model.errors import UsageError
 from failover.policy.bundle import without_secret_marks

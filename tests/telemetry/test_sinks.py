@@ -13,7 +13,7 @@ from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind,
 from failover.model.records import Quota
 from failover.model.telemetry import TelemetryEvent
 from failover.planner import Survivability
-from failover.planner.survival import LossOutcome
+from failover.planner.what_if.survival import LossOutcome
 from failover.telemetry import Fan, LogSink, MetricsSink
 
 AT = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)

@@ -17,7 +17,7 @@ def probe_all(place: Place, output: render.Format) -> int:
         found = command(place, api.PROBE, api.Nothing())
         render.print_message("the controller has probed, from its own machine")
     else:
-        from failover.controller.probe_round import probe_round
+        from failover.controller.diagnostics.probe_round import probe_round
 
         found = asyncio.run(
             probe_round(load_directory(place.policies) if place.named else policy_of(place).policy)

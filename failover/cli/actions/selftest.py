@@ -10,8 +10,8 @@ from failover.cli.policy_source import policy_of
 from failover.cli.run_plan import confirm
 from failover.cli.views.selftest import write_selftest
 from failover.cli.zone_requests import ask_zone, local_document, may_be_led
-from failover.controller.zone_checks import chosen_zones
-from failover.controller.zone_selftest import selftest
+from failover.controller.diagnostics.zone_checks import chosen_zones
+from failover.controller.diagnostics.zone_selftest import selftest
 from failover.dnszones.switches.zone import vendor_of
 from failover.model import api
 from failover.model.records import CAPABILITIES

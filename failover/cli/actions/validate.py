@@ -50,7 +50,7 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
     if not render.data(found, output):
         write_validation(found, result.policy)
         if live and all(item["warning"] for item in problems):
-            from failover.controller.live_check import passed_sentence
+            from failover.controller.diagnostics.live_check import passed_sentence
 
             checked = policy_of(place) if place.is_pushed else result
             render.paragraph(f"live: {passed_sentence(checked.policy)}")
@@ -64,7 +64,7 @@ def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
     from failover.cli.every_controller import live_problems, reported_problems
     from failover.cli.store_moves import members_of
     from failover.cli.zone_requests import local_document
-    from failover.controller.live_check import check_live, check_members
+    from failover.controller.diagnostics.live_check import check_live, check_members
 
     if place.remote is not None:
         render.print_message("each controller checks clusters and zones for the policy in force")
@@ -92,7 +92,7 @@ def _manifests(result: "LoadResult") -> list[dict[str, Any]]:
 
 def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces: bool = False) -> None:
     """The manifest on stdout. Namespaces that some clusters lack are named on stderr."""
-    from failover.kube.rbac import manifest, namespaces_elsewhere
+    from failover.kube.permissions.rbac import manifest, namespaces_elsewhere
     from failover.model.ids import ClusterName
 
     result = written_policy(place)

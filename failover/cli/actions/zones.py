@@ -17,8 +17,8 @@ from failover.cli.policy_source import policy_of
 from failover.cli.views.discovery import write_discovery
 from failover.cli.views.zones import record_change_rows, write_record_changes, write_servers, write_zones
 from failover.cli.zone_requests import ask_zone, local_document
-from failover.controller.zone_checks import Decided, zone_status, zone_verification
-from failover.controller.zone_discovery import discover
+from failover.controller.diagnostics.zone_checks import Decided, zone_status, zone_verification
+from failover.controller.diagnostics.zone_discovery import discover
 from failover.model import api
 from failover.model.dns_names import absolute_name
 from failover.model.errors import PolicyError, UsageError

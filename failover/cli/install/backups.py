@@ -9,7 +9,7 @@ from failover.cli import exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.cli.install.pods import idle_pod
 from failover.cli.install.site import CORE, Site, wait
-from failover.kube.pod_commands import run_in_pod
+from failover.kube.joining.pod_commands import run_in_pod
 from failover.model.errors import StoreError, TargetError
 from failover.store.backups import new_name, verified_head
 from failover.store.errors import NoStore

@@ -19,8 +19,8 @@ from failover.cli.exit_codes import Stop
 from failover.cli.install.site import Site, host_and_port
 from failover.cli.store_moves import in_doubt
 from failover.controller.clock import SystemClock
+from failover.controller.policies.stored_policy import revisions_in
 from failover.controller.state.operator_state import PEOPLE_KEY
-from failover.controller.stored_policy import revisions_in
 from failover.model.text import one_line
 from failover.policy.confinement import load_bundle
 from failover.store.moving import back_up, set_aside

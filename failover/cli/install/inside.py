@@ -36,7 +36,7 @@ async def _reach(what: str, host: str, port: int) -> str:
 async def _read(name: str, access: dict[str, Any]) -> str:
     from failover.controller.clock import SystemClock
     from failover.kube.connection.kubeconfig import read_config
-    from failover.kube.owner import OwnedCluster
+    from failover.kube.joining.owner import OwnedCluster
     from failover.model.codec import from_plain
     from failover.model.policy import ClusterAccess
 

@@ -12,8 +12,8 @@ from failover.cli.install.backups import fetch_scheduled
 from failover.cli.install.options import Installing
 from failover.cli.install.site import CORE, Site
 from failover.cli.install.survey import Layout
-from failover.controller.persistence import USERS_KEY
-from failover.controller.stored_policy import REVISIONS_KEY
+from failover.controller.policies.stored_policy import REVISIONS_KEY
+from failover.controller.storage.persistence import USERS_KEY
 from failover.model.errors import StoreError
 from failover.model.policy import Policy
 from failover.model.text import one_line, some

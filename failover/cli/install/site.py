@@ -16,7 +16,7 @@ import yaml
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.controller.clock import SystemClock
-from failover.kube.owner import FLEET_MARK, OwnedCluster, owners_config
+from failover.kube.joining.owner import FLEET_MARK, OwnedCluster, owners_config
 from failover.rendering.releases import NAMESPACE, RELEASE
 from failover.shipped import CHART
 

@@ -8,7 +8,7 @@ from failover.cli.install.clouds import Cloud, cloud_of, without_driver
 from failover.cli.install.events import event_lines
 from failover.cli.install.site import APPS, CORE, OURS, Data, Site, chart_defaults, merged, wait
 from failover.cli.install.waiting import Wait, until
-from failover.kube.quantities import quantity
+from failover.kube.capacity.quantities import quantity
 
 DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 OWN_CLASS = "failover"

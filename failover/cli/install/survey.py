@@ -17,7 +17,7 @@ from failover.cli.install.site import CORE, Data, Site, wait
 from failover.cli.install.storage import storage_obstacles
 from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.membership.joining import name_of
-from failover.kube.access import GrantedPermissions, in_words
+from failover.kube.permissions.access import GrantedPermissions, in_words
 from failover.model.errors import TargetError
 from failover.model.policy import Policy
 from failover.rendering.releases import NAMESPACE

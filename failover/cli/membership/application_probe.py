@@ -10,9 +10,9 @@ from typing import Any
 
 from failover.cli.membership.endpoint import private_ranges, with_resolved_name
 from failover.cli.membership.probe import TIMEOUT_S
-from failover.kube.owner import WayIn, sorted_addresses
-from failover.kube.routes import IngressRoute, RouteRequest
-from failover.kube.survey import Running
+from failover.kube.joining.owner import WayIn, sorted_addresses
+from failover.kube.joining.routes import IngressRoute, RouteRequest
+from failover.kube.joining.survey import Running
 from failover.model.addresses import is_address
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult, Signal

@@ -12,7 +12,7 @@ from failover.cli.membership.joining import name_of
 from failover.controller.clock import SystemClock
 from failover.kube.apply.at_once import at_once
 from failover.kube.connection.files import load
-from failover.kube.owner import OwnedCluster, owners_config
+from failover.kube.joining.owner import OwnedCluster, owners_config
 from failover.model.errors import TargetError
 from failover.model.text import some
 from failover.policy.path_lists import files_of

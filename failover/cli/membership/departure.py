@@ -10,8 +10,8 @@ from failover.cli.install.record import forget_context, uninstalling
 from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.membership.witnesses import witnesses_set
 from failover.cli.run_plan import move
-from failover.kube.rbac import ACCOUNT
-from failover.kube.responder import RESPONDER
+from failover.kube.joining.responder import RESPONDER
+from failover.kube.permissions.rbac import ACCOUNT
 from failover.model import api
 from failover.model.errors import PolicyError
 from failover.policy import load

@@ -6,8 +6,8 @@ from dataclasses import replace
 from ipaddress import ip_address, ip_network
 
 from failover.kube.connection.responses import MissingRight
-from failover.kube.owner import OwnedCluster, WayIn, sorted_addresses
-from failover.kube.responder import RESPONDER, wait_until_ready
+from failover.kube.joining.owner import OwnedCluster, WayIn, sorted_addresses
+from failover.kube.joining.responder import RESPONDER, wait_until_ready
 from failover.model.addresses import is_address
 from failover.model.errors import LocalFault, NotFound
 from failover.probes.names import NameCache

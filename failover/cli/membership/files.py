@@ -9,8 +9,8 @@ from typing import Any
 import yaml
 
 from failover.cli.directories import Place
-from failover.kube.growth import Growth, as_quantities
-from failover.kube.owner import EXTENSIONS
+from failover.kube.capacity.growth import Growth, as_quantities
+from failover.kube.joining.owner import EXTENSIONS
 
 HEADER = "# Written by `failover join`. Change what you like; every field: docs/policy.md\n"
 ASSUMED = "assumedFree"

@@ -18,9 +18,9 @@ from failover.cli.membership.application_probe import ProposedProbe, Routes, Run
 from failover.cli.membership.joining import join, name_of
 from failover.cli.membership.rights import Joining
 from failover.controller.clock import SystemClock
-from failover.kube.owner import OwnedCluster, owners_config
-from failover.kube.routes import IngressRoute, read_routes
-from failover.kube.survey import Running, survey
+from failover.kube.joining.owner import OwnedCluster, owners_config
+from failover.kube.joining.routes import IngressRoute, read_routes
+from failover.kube.joining.survey import Running, survey
 from failover.model.errors import TargetError
 from failover.model.policy import WorkloadRef
 from failover.model.text import one_line, some

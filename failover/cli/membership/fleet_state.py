@@ -12,7 +12,7 @@ from failover.cli.install.access import ClientFile
 from failover.cli.membership.deployed_objects import DeployedObjects, read_deployed
 from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.policy_source import policy_of
-from failover.controller.persistence import IDENTITIES_KEY
+from failover.controller.storage.persistence import IDENTITIES_KEY
 from failover.model.errors import LocalFault, PolicyError
 from failover.model.policy import Policy
 from failover.policy import LoadResult

@@ -13,10 +13,11 @@ from failover.cli.membership.deployed_objects import read_deployed
 from failover.cli.membership.files import kubeconfigs, noted_in
 from failover.cli.policy_source import policy_of
 from failover.controller.clock import SystemClock
-from failover.kube.access import by_namespace, in_words
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.checks import served_plurals
-from failover.kube.granting import (
+from failover.kube.joining.owner import OwnedCluster, owners_config
+from failover.kube.permissions.access import by_namespace, in_words
+from failover.kube.permissions.granting import (
     MissingGrant,
     add,
     controller_subject,
@@ -25,8 +26,7 @@ from failover.kube.granting import (
     plan_addition,
     restorable_namespaces,
 )
-from failover.kube.owner import OwnedCluster, owners_config
-from failover.kube.rbac import objects_at, roles_for
+from failover.kube.permissions.rbac import objects_at, roles_for
 from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import Manifests

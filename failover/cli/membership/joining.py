@@ -23,15 +23,15 @@ from failover.cli.membership.probe import connection_probe, is_ours, request_pro
 from failover.cli.membership.rights import Joining, JoiningCluster, grant_rights, provide_token
 from failover.cli.membership.witnesses import witnesses_set
 from failover.controller.clock import SystemClock
+from failover.kube.capacity.growth import Growth, as_quantities, find_growth
 from failover.kube.connection.responses import MissingRight
-from failover.kube.growth import Growth, as_quantities, find_growth
-from failover.kube.owner import (
+from failover.kube.joining.owner import (
     NodeLocation,
     OwnedCluster,
     WayIn,
     owners_config,
 )
-from failover.kube.survey import ingress_services
+from failover.kube.joining.survey import ingress_services
 from failover.model.errors import LocalFault, PolicyError, TargetError
 from failover.model.ids import ClusterName
 from failover.model.observation import Outcome, ProbeResult

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.cli.membership.endpoint import private_ranges
-from failover.kube.owner import WayIn
+from failover.kube.joining.owner import WayIn
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import ProbeDefinition, ProbeKind, ProbeResult, Signal
 from failover.model.policy import Policy

@@ -10,19 +10,11 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.files import kubeconfigs, noted_in, write_private, write_whole
 from failover.cli.membership.fleet_state import FleetState
-from failover.kube.access import in_words
 from failover.kube.apply.checks import served_plurals
 from failover.kube.connection.config import token_claims
 from failover.kube.connection.kubeconfig import read_config
 from failover.kube.connection.responses import MissingRight
-from failover.kube.granting import (
-    Granted,
-    grant,
-    with_live_bodies,
-    with_present_rules,
-    without_future_namespaces,
-)
-from failover.kube.owner import (
+from failover.kube.joining.owner import (
     NodeLocation,
     OwnedCluster,
     for_an_administrator,
@@ -30,9 +22,17 @@ from failover.kube.owner import (
     marked,
     rights_name,
 )
-from failover.kube.rbac import manifest, objects_at
-from failover.kube.responder import responder_objects
-from failover.kube.tokens import is_refused, lifetime_s, make_token
+from failover.kube.joining.responder import responder_objects
+from failover.kube.joining.tokens import is_refused, lifetime_s, make_token
+from failover.kube.permissions.access import in_words
+from failover.kube.permissions.granting import (
+    Granted,
+    grant,
+    with_live_bodies,
+    with_present_rules,
+    without_future_namespaces,
+)
+from failover.kube.permissions.rbac import manifest, objects_at
 from failover.model.errors import LocalFault
 from failover.model.ids import ClusterName
 from failover.model.policy import ClusterAccess, Policy

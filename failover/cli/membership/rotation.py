@@ -22,7 +22,7 @@ from failover.cli.install.waiting import until
 from failover.cli.membership.files import write_private
 from failover.cli.run_plan import confirm
 from failover.kube.connection.config import token_claims
-from failover.kube.tokens import SUBJECT, is_answered_with_401, lifetime_s, make_token, renew_account
+from failover.kube.joining.tokens import SUBJECT, is_answered_with_401, lifetime_s, make_token, renew_account
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy

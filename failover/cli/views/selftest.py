@@ -3,7 +3,7 @@
 from typing import Any
 
 from failover.cli import exit_codes, render
-from failover.controller.zone_selftest import SelftestResult
+from failover.controller.diagnostics.zone_selftest import SelftestResult
 from failover.model.text import counted
 
 COLOURS = {

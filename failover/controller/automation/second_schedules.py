@@ -8,8 +8,8 @@ from failover.model.ids import ApplicationName, Domain, DomainKind
 from failover.model.objects import ObjectRef
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.planner.cron_jobs import owed_suspensions
 from failover.planner.fleet_view import view_fleet
+from failover.planner.objects.cron_jobs import owed_suspensions
 
 
 class SecondSchedules(AutomationJob[ApplicationName]):

@@ -4,16 +4,16 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from failover.controller.decisions.verbs import Verbs, verb
-from failover.controller.live_check import check_live, check_members, check_notifiers
+from failover.controller.diagnostics.live_check import check_live, check_members, check_notifiers
+from failover.controller.diagnostics.probe_round import probe_round
+from failover.controller.diagnostics.zone_checks import Decided, zone_status, zone_verification
+from failover.controller.diagnostics.zone_discovery import discover
+from failover.controller.diagnostics.zone_preparation import prepare_zone
+from failover.controller.diagnostics.zone_selftest import selftest
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.notifications.trial import send_trials
-from failover.controller.probe_round import probe_round
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.controller.zone_checks import Decided, zone_status, zone_verification
-from failover.controller.zone_discovery import discover
-from failover.controller.zone_preparation import prepare_zone
-from failover.controller.zone_selftest import selftest
 from failover.model import api
 from failover.model.errors import UsageError
 from failover.paging.messages import linking

@@ -4,15 +4,15 @@ import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from failover.controller.fence_sweep import FAR_ABOVE
-from failover.controller.journal_reader import JournalReader
+from failover.controller.leading.fence_sweep import FAR_ABOVE
+from failover.controller.leading.peers import Peers
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.notifications.stored_outbox import OUTBOX_KEY
-from failover.controller.peers import Peers
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.operator_state import PEOPLE_KEY, Pause
+from failover.controller.storage.journal_reader import JournalReader
 from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.reasons import Refusal

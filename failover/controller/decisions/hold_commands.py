@@ -19,7 +19,7 @@ from failover.model.ids import Domain, DomainKind, Subject, VantageName
 from failover.model.journal import PersonSaid
 from failover.model.policy import Fleet
 from failover.model.snapshot import VANTAGE, Cordon
-from failover.planner.witnesses import blind_vantages, lost_by_cordon
+from failover.planner.what_if.witnesses import blind_vantages, lost_by_cordon
 
 
 def find_domain(fleet: Fleet, text: str) -> Domain:

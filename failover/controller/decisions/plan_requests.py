@@ -16,7 +16,7 @@ from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Policy
-from failover.planner.connections import PLANNED_MOVES
+from failover.planner.moves.connections import PLANNED_MOVES
 from failover.planner.planning import all_of
 from failover.policy.fields import DURATION_MAX_S
 

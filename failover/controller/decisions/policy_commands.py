@@ -7,18 +7,18 @@ from pathlib import Path
 
 from failover.controller.decisions.team_commands import TeamCommands
 from failover.controller.decisions.verbs import Verbs, verb
-from failover.controller.policy_watcher import PolicySource
-from failover.controller.state.caller import Caller
-from failover.controller.state.context import Context
-from failover.controller.state.stakes import stakes_of
-from failover.controller.stored_policy import (
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.stored_policy import (
     PolicyRevision,
     StoredPolicySource,
     read_bundle,
     revisions_in,
     save_revision,
 )
-from failover.controller.stored_teams import REVISIONS_KEPT, TeamRevision, TeamStore
+from failover.controller.policies.stored_teams import REVISIONS_KEPT, TeamRevision, TeamStore
+from failover.controller.state.caller import Caller
+from failover.controller.state.context import Context
+from failover.controller.state.stakes import stakes_of
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import LocalFault, Refused, StoreUnavailable, UsageError
@@ -26,7 +26,7 @@ from failover.model.journal import PersonSaid
 from failover.model.policy import Policy
 from failover.model.reasons import Refusal
 from failover.model.text import some
-from failover.planner.policy_updates import policy_updates
+from failover.planner.intended.policy_updates import policy_updates
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of, without_secret_marks
 from failover.policy.confinement import named_files

@@ -4,14 +4,14 @@ import asyncio
 from dataclasses import replace
 
 from failover.controller.decisions.verbs import Verbs, verb
-from failover.controller.policy_watcher import PolicySource
-from failover.controller.replica_requests import with_requests
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.replica_requests import with_requests
+from failover.controller.policies.stored_policy import StoredPolicySource
+from failover.controller.policies.stored_teams import StoredPush, TeamRevision, TeamStore
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.controller.state.stakes import stakes_of
-from failover.controller.stored_policy import StoredPolicySource
-from failover.controller.stored_teams import StoredPush, TeamRevision, TeamStore
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import Refused, UsageError

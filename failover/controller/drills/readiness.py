@@ -14,8 +14,8 @@ from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.text import short_duration, some
 from failover.model.verdict import VerdictKind
-from failover.planner.connections import connection_waits
-from failover.planner.survival import LossOutcome
+from failover.planner.moves.connections import connection_waits
+from failover.planner.what_if.survival import LossOutcome
 from failover.policy.cron import first_due
 from failover.status.condition import Condition, Severity
 

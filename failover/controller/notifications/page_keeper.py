@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
-from failover.controller.copy_keeper import CopyContent, CopyKeeper
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
+from failover.controller.storage.copy_keeper import CopyContent, CopyKeeper
 from failover.execution.guards.permits import grant_page_copy
 from failover.model.fence_copies import CopyKey, text_of_copy
 from failover.model.ids import ClusterName, Epoch

@@ -11,10 +11,10 @@ from failover.model.journal import Run
 from failover.model.policy import Application, Workload
 from failover.model.replicas import ReplicaMode
 from failover.model.steps import ChangeRecordsStep
+from failover.planner.clients.service import Need, follows_names
 from failover.planner.databases.beside import in_region
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
-from failover.planner.service import Need, follows_names
 from failover.planner.target.cluster_replicas import replicas_by_cluster
 
 

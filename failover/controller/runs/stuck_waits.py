@@ -9,7 +9,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import WaitReadyStep
-from failover.planner.stuck import quoted, replicas_in, stuck_by_inventory
+from failover.planner.moves.stuck import quoted, replicas_in, stuck_by_inventory
 
 RETURN_GRACE_S = 30.0
 StuckRow = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]

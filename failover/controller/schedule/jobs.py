@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Any
 
-from failover.controller.live_check import check_cluster, check_live, passed_sentence
+from failover.controller.diagnostics.live_check import check_cluster, check_live, passed_sentence
 from failover.controller.schedule.drill_times import drill_of
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context

@@ -9,8 +9,8 @@ from typing import Any
 
 from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
-from failover.kube import scaled_objects as keda
-from failover.kube.scaled_objects import limits_in
+from failover.kube.workloads import scaled_objects as keda
+from failover.kube.workloads.scaled_objects import limits_in
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef

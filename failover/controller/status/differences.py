@@ -15,9 +15,9 @@ from failover.model.journal import Run
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.planner import Difference, Intended, compare
-from failover.planner.connections import last_stops
 from failover.planner.intended.name_differences import of_departed_applications
 from failover.planner.intended.replica_differences import Starved
+from failover.planner.moves.connections import last_stops
 from failover.status import document
 
 REST_FACTOR = 10.0

@@ -8,8 +8,8 @@ from failover.model.codec import to_plain
 from failover.model.ids import ApplicationName, Domain
 from failover.model.telemetry import TelemetryEvent
 from failover.planner import Survivability
-from failover.planner.survival import LossOutcome
-from failover.planner.witnesses import needed_vantages, unseen_losses
+from failover.planner.what_if.survival import LossOutcome
+from failover.planner.what_if.witnesses import needed_vantages, unseen_losses
 from failover.status.drill_rows import Allowance
 
 SURVIVES = "survivability"

@@ -18,7 +18,12 @@ from failover.model.policy import FenceMode, Policy, VantageEntry
 from failover.model.reasons import Problem
 from failover.model.text import some
 from failover.model.verdict import SignalState, Verdict, VerdictKind
-from failover.planner.witnesses import BlindVantages, blind_vantages, short_of_witnesses, unseen_losses
+from failover.planner.what_if.witnesses import (
+    BlindVantages,
+    blind_vantages,
+    short_of_witnesses,
+    unseen_losses,
+)
 from failover.probes import refusal_of
 
 REFERENCES_MIN = 2

@@ -12,7 +12,7 @@ from failover.controller.state.secret_bodies import with_bodies
 from failover.controller.state.unanswered_objects import read_back_unanswered
 from failover.controller.state.versions import live_digests
 from failover.kube.connection.responses import Forbidden
-from failover.kube.questions import concerns_all
+from failover.kube.reading.questions import concerns_all
 from failover.model.errors import StoreError, TargetError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import missing_right

@@ -6,10 +6,10 @@ from typing import Any
 from failover.databases.cloudnative_pg.settings import CnpgSettings
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import FenceUnreadable
-from failover.kube.database_rights import PODS_NAMED, member_rights
 from failover.kube.database_roles import path_of
-from failover.kube.delivery import tool_of
-from failover.kube.rights import NO_DRY_RUN, NO_NUMBER
+from failover.kube.permissions.database_rights import PODS_NAMED, member_rights
+from failover.kube.permissions.rights import NO_DRY_RUN, NO_NUMBER
+from failover.kube.workloads.delivery import tool_of
 from failover.model.databases import DatabaseMember, Driver
 from failover.model.delivery import Tool
 from failover.model.errors import TargetError

@@ -6,8 +6,8 @@ from typing import Any
 from urllib.parse import quote
 
 from failover.kube.cluster import KubeCluster
-from failover.kube.delivery import delivery_of
-from failover.kube.objects import selector_text
+from failover.kube.workloads.delivery import delivery_of
+from failover.kube.workloads.objects import selector_text
 from failover.model.databases import DatabaseMember
 from failover.model.errors import LocalFault, NotFound, Rejected, Unavailable
 from failover.model.malformed import why_malformed

@@ -20,7 +20,7 @@ from failover.model.journal import Run
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.steps import ChangeRecordsStep, Step, WaitReadyStep
-from failover.planner.failing_checks import CHECKED_RUNS
+from failover.planner.clients.failing_checks import CHECKED_RUNS
 from failover.planner.records.clients import Values
 from failover.planner.records.moved_clients import MovedClients, moved_clients
 from failover.planner.steps.builder import with_their_needs

@@ -13,9 +13,9 @@ from failover.model.records import OwnedName
 from failover.model.replication import DatabaseState
 from failover.model.time import Now
 from failover.model.verdict import Judgement
-from failover.planner.latest_probes import LatestProbes
+from failover.planner.clients.latest_probes import LatestProbes
+from failover.planner.clients.service import Need
 from failover.planner.records.clients import Clients
-from failover.planner.service import Need
 
 ReadyReplicas = Mapping[tuple[ClusterName, WorkloadRef], int | str]
 """Ready replicas of workloads, or why they are unknown."""

@@ -14,8 +14,8 @@ from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState
-from failover.planner.floor import keeps_floor
-from failover.planner.service import Need, Service, service, while_draining
+from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.service import Need, Service, service, while_draining
 
 
 def capacity_floor_refusal(

@@ -20,9 +20,9 @@ from failover.model.records import RecordChange, RecordType, ZoneChange, changes
 from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName, Publish
+from failover.planner.clients.harm import LEAST_READY
 from failover.planner.databases.writer_steps import leads_to_a_member
-from failover.planner.harm import LEAST_READY
-from failover.planner.intermittent import with_floor_for_partial_outage
+from failover.planner.moves.intermittent import with_floor_for_partial_outage
 
 CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
 """Runs that bring names to their intended content."""

@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
-from failover.kube import scaled_objects as keda
 from failover.kube.apply.field_owners import entries_of, is_own, owns_replicas
 from failover.kube.apply.immutable import deletes_claims, is_part
 from failover.kube.apply.readiness import readiness_of
-from failover.kube.argo_rollouts import with_live_hash
-from failover.kube.cron_jobs import with_live_suspension
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
+from failover.kube.workloads import scaled_objects as keda
+from failover.kube.workloads.argo_rollouts import with_live_hash
+from failover.kube.workloads.cron_jobs import with_live_suspension
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import ObjectChange
 from failover.model.ids import Epoch

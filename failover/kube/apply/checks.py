@@ -3,7 +3,6 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from failover.kube.access import GrantedPermissions
 from failover.kube.apply.discovery import KindDiscovery
 from failover.kube.apply.field_owners import MANAGER
 from failover.kube.apply.rights import APPLYING, JOBS, Plurals, with_resources
@@ -17,8 +16,9 @@ from failover.kube.fence import (
     FENCE_PATH,
     OBJECTS_FENCE,
 )
-from failover.kube.reader import SINGLE_GETS_MAX
-from failover.kube.rights import missing_rights
+from failover.kube.permissions.access import GrantedPermissions
+from failover.kube.permissions.rights import missing_rights
+from failover.kube.reading.reader import SINGLE_GETS_MAX
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import RightProblem

@@ -28,12 +28,12 @@ from failover.kube.apply.writer import (
     not_served,
     without_values,
 )
-from failover.kube.argo_rollouts import as_controller_reads
 from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned, Invalid, MissingRight, Undecided
 from failover.kube.fence import DIGEST_ANNOTATION, MARKS
-from failover.kube.reader import SINGLE_GETS_MAX
-from failover.kube.rights import NO_DRY_RUN
+from failover.kube.permissions.rights import NO_DRY_RUN
+from failover.kube.reading.reader import SINGLE_GETS_MAX
+from failover.kube.workloads.argo_rollouts import as_controller_reads
 from failover.model.changes import ObjectChange
 from failover.model.errors import Conflict, FencedOff, NotFound, OutcomeUnknown, Rejected, Unavailable
 from failover.model.malformed import why_malformed

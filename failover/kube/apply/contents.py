@@ -5,10 +5,10 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from failover.kube import spare_roles
 from failover.kube.apply.at_once import at_once
 from failover.kube.apply.discovery import KindDiscovery, Resource
 from failover.kube.connection.responses import Forbidden
+from failover.kube.permissions import spare_roles
 from failover.model.deletion import holds_data
 from failover.model.errors import NotFound, TargetError
 from failover.model.objects import Listing, ObjectRef, Occupant

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping
 from functools import reduce
 from typing import Any
 
-from failover.kube.argo_rollouts import CONTROLLER
 from failover.kube.fence import EPOCH_ANNOTATION
+from failover.kube.workloads.argo_rollouts import CONTROLLER
 from failover.model.workload_kinds import ROLLOUT
 
 FieldSet = Mapping[str, Any]

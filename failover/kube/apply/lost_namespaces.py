@@ -4,11 +4,11 @@ import re
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from failover.kube import spare_roles
-from failover.kube.access import REVIEWS
 from failover.kube.apply.discovery import ObjectGetter
 from failover.kube.connection.responses import Forbidden, MissingRight
-from failover.kube.rbac import spare_binding
+from failover.kube.permissions import spare_roles
+from failover.kube.permissions.access import REVIEWS
+from failover.kube.permissions.rbac import spare_binding
 from failover.model.errors import NotFound
 from failover.model.permit import Permit
 from failover.model.ports import Clock

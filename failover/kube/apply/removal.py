@@ -19,7 +19,7 @@ from failover.kube.apply.immutable import deletes_claims
 from failover.kube.apply.lost_namespaces import NamespacedRequests, unless_lost
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
-from failover.kube.reader import SINGLE_GETS_MAX
+from failover.kube.reading.reader import SINGLE_GETS_MAX
 from failover.model.changes import ObjectChange
 from failover.model.errors import Conflict, NotFound, Unavailable
 from failover.model.malformed import why_malformed

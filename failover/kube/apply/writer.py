@@ -8,7 +8,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
 
-from failover.kube import scaled_objects as keda
 from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_account, read_state
 from failover.kube.apply.discovery import KindDiscovery, ObjectGetter
 from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, gives_way, is_our_patch
@@ -20,6 +19,7 @@ from failover.kube.connection.refusals import is_of_older_version
 from failover.kube.connection.responses import FieldsOwned, Forbidden, MissingRight
 from failover.kube.database_roles import with_live_role
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
+from failover.kube.workloads import scaled_objects as keda
 from failover.model.changes import ObjectChange
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, TargetError

@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import Any
 
-from failover.kube.argo_rollouts import holder_of
+from failover.kube.workloads.argo_rollouts import holder_of
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import Object, ObjectStore, timestamp
 from failover.lab.kubeapi.pod_status import new_pod, quota_failure, running, starting, unschedulable

@@ -6,7 +6,7 @@ Pure. Results share parts with their input, so callers must not change them.
 from typing import Any
 
 from failover.kube.apply.field_owners import union, without
-from failover.kube.objects import managers_of
+from failover.kube.workloads.objects import managers_of
 from failover.lab.kubeapi.field_sets import (
     Fields,
     common,

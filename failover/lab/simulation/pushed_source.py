@@ -1,6 +1,6 @@
 """Pushed policies without YAML: a bundle holds only the generation of a policy that the simulation knows."""
 
-from failover.controller.stored_policy import StoredPolicySource
+from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.model.policy import Policy
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import Any
 
-from failover.controller.stored_policy import REVISIONS_KEY
+from failover.controller.policies.stored_policy import REVISIONS_KEY
 from failover.lab.twins.store import StoreDisk
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ApplicationName, ClusterName, Epoch, RegionName, Subject, VantageName

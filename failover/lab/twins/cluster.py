@@ -12,8 +12,8 @@ from typing import Any, TypeVar
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import read_readiness
 from failover.kube.apply.removal import ObjectRemover
-from failover.kube.cron_jobs import CronJobs
 from failover.kube.fence import APPLICATION_LABEL
+from failover.kube.workloads.cron_jobs import CronJobs
 from failover.lab.twins.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.twins.objects import TwinObjects, TwinRequests
 from failover.lab.twins.waiting_replicas import waiting_replicas

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import parse_qs, unquote
 
+from failover.kube.capacity.pod_requests import template_requests
 from failover.kube.connection.responses import error_of_response
-from failover.kube.objects import managers_of
-from failover.kube.pod_requests import template_requests
+from failover.kube.workloads.objects import managers_of
 from failover.lab.kubeapi.discovery import VERBS
 from failover.lab.kubeapi.kinds import CUSTOM, KINDS, Kind, defined_kinds
 from failover.lab.kubeapi.objects import ApiError, Object

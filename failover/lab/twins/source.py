@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_watcher import PolicySource
 from failover.model.policy import Policy
 
 

@@ -24,7 +24,7 @@ from failover.planner.databases.writer_steps import (
     role_steps,
 )
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import is_single_writer
+from failover.planner.moves.losses import is_single_writer
 from failover.planner.steps.builder import ApplicationSteps, Builder, ids, with_their_needs
 from failover.planner.together.groups import published_in
 

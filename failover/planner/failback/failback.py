@@ -11,6 +11,8 @@ from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import some
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service, while_draining
 from failover.planner.failback.rows import (
     capacity_of,
     missing_workload_refusals,
@@ -22,10 +24,9 @@ from failover.planner.failback.steps import failback_steps
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.names import AfterPlan, carriers_of, duties_of
 from failover.planner.intended.versions import Renewal, plan_renewal
-from failover.planner.needs import clients_in, need_of
+from failover.planner.moves.volumes import has_local_data, warning_of
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.records.ramp import Ramp, plan_ramp
-from failover.planner.service import service, while_draining
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.target.aim import GrownTargets, duties_after, grown, reached_by, shrunk, too_small
 from failover.planner.target.changes import TargetChange, changes_of, replicas_after
@@ -34,7 +35,6 @@ from failover.planner.target.shares import hold_autoscalers
 from failover.planner.target.target import Target, Targets
 from failover.planner.target.writers import runs_elsewhere, writer_homes
 from failover.planner.together.groups import published_in
-from failover.planner.volumes import has_local_data, warning_of
 
 OVERLOAD_MAX = Fraction(5, 100)
 """A cluster that the policy no longer lists stays in the names if this share of the clients would find too few replicas."""

@@ -11,7 +11,7 @@ from failover.model.resources import minus, places_on, total
 from failover.model.steps import Phase, ScaleStep
 from failover.planner.failback.failback import Return, plan_failback
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import asked_by, is_single_writer
+from failover.planner.moves.losses import asked_by, is_single_writer
 from failover.planner.steps.builder import ApplicationSteps, Builder, ids
 from failover.planner.target.changes import changes_of
 from failover.planner.target.room import Room

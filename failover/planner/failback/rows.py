@@ -6,8 +6,8 @@ from failover.model.ids import ClusterName
 from failover.model.plan import Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
+from failover.planner.clients.harm import LEAST_READY
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
 from failover.planner.target.changes import changes_of
 from failover.planner.target.target import Target, Targets, homes_of, may_change
 from failover.planner.target.writers import runs_elsewhere, writer_homes

@@ -13,12 +13,11 @@ from failover.model.reasons import SUGGEST_COMMAND, WORKLOAD_MISSING
 from failover.model.snapshot import Snapshot
 from failover.model.text import some
 from failover.model.zones import DNSName
-from failover.planner.cron_jobs import empty_part, moves_of
-from failover.planner.event_consumers import consumer_moves
 from failover.planner.failback.failback import placed_in
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.members import intended_answers
+from failover.planner.intended.missing_workloads import missing_sentence, missing_workloads
 from failover.planner.intended.name_differences import of_former_names, of_name
 from failover.planner.intended.names import Duties, Duty, is_known
 from failover.planner.intended.no_replicas import is_stopped, of_no_replicas
@@ -39,7 +38,8 @@ from failover.planner.intended.versions import (
     plan_renewal,
     with_newer_version,
 )
-from failover.planner.missing_workloads import missing_sentence, missing_workloads
+from failover.planner.objects.cron_jobs import empty_part, moves_of
+from failover.planner.objects.event_consumers import consumer_moves
 from failover.planner.objects.promotion import awaiting_promotion
 from failover.planner.target.aim import duties_after, grown, reached_by, shrunk
 from failover.planner.target.changes import replicas_after

@@ -10,9 +10,9 @@ from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.records import RecordType
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import is_single_writer
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.placement.eligibility import cordon_of
 from failover.planner.records.record_changes import current_set, publishes_one, values_of
-from failover.planner.targets import cordon_of
 from failover.planner.together.groups import groups_of, scales_to_zero
 
 ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]

@@ -9,7 +9,7 @@ from failover.model.text import some
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.names import is_known, owners_of
-from failover.planner.losses import is_single_writer
+from failover.planner.moves.losses import is_single_writer
 from failover.planner.records.record_changes import current_set, values_of
 from failover.planner.together.groups import is_selected, scales_to_zero
 

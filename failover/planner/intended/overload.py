@@ -12,13 +12,13 @@ from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, WorkloadRef
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import Ready, service
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import is_known
 from failover.planner.intended.replica_differences import Starved, tells_its_load
-from failover.planner.needs import clients_in, need_of
 from failover.planner.records.clients import Shares
-from failover.planner.service import Ready, service
 from failover.planner.target.target import Target, Targets
 
 

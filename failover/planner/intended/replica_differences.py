@@ -7,11 +7,11 @@ from math import ceil
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.text import counted, some
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
 from failover.planner.intended.difference import Difference
-from failover.planner.needs import clients_in, need_of
-from failover.planner.service import service
 from failover.planner.target.changes import changes_of
 from failover.planner.target.lost_moves import stranded_writers
 from failover.planner.target.target import Target, Targets

@@ -9,7 +9,7 @@ from failover.model.verdict import VerdictKind
 from failover.planner.fleet_view import FleetView
 from failover.planner.intended.difference import Difference
 from failover.planner.intended.names import is_known
-from failover.planner.losses import is_single_writer
+from failover.planner.moves.losses import is_single_writer
 
 
 def of_second_writers(fleet: FleetView, application: Application) -> Iterator[Difference]:

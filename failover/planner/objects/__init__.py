@@ -1,1 +1,1 @@
-"""Kubernetes objects of applications: what a cluster lacks, and the steps that bring it there."""
+"""Plans deploys, and the Kubernetes objects of other runs: what a cluster lacks, the steps that create it, and where CronJobs run."""

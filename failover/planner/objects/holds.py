@@ -19,7 +19,7 @@ from failover.model.plan import ObjectRow
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import is_single_writer
+from failover.planner.moves.losses import is_single_writer
 from failover.planner.objects.creation import ADOPT
 from failover.planner.objects.residents import servers_of
 from failover.planner.objects.rollout import waves_of

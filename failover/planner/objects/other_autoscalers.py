@@ -10,8 +10,8 @@ from failover.model.objects import ClusterObjects
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import some
-from failover.planner.division import Division
 from failover.planner.fleet_view import FleetView
+from failover.planner.objects.division import Division
 
 LEFTOVER = "leftover-autoscaler"
 

@@ -6,8 +6,8 @@ from failover.model.ids import ClusterName, StepId
 from failover.model.objects import ClusterObjects, Release, object_of
 from failover.model.policy import Application
 from failover.model.steps import ScaleStep, WaitReadyStep
-from failover.planner.division import Division
 from failover.planner.fleet_view import FleetView
+from failover.planner.objects.division import Division
 from failover.planner.objects.object_steps import ClusterSteps
 from failover.planner.objects.residents import is_resident
 from failover.planner.objects.rollout import Watched

@@ -14,7 +14,7 @@ from failover.model.plan import Shed
 from failover.model.policy import Application, ClusterEntry, Mode, OnShortage, Workload
 from failover.model.resources import MEMORY, Resources, places_on, total
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import (
+from failover.planner.moves.losses import (
     Eligibility,
     PlacementRequest,
     asked_by,
@@ -23,7 +23,7 @@ from failover.planner.losses import (
     is_single_writer,
     request_of,
 )
-from failover.planner.losses import Loss as Lost
+from failover.planner.moves.losses import Loss as Lost
 from failover.planner.placement.engine import problem as joint
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import before_later_groups, is_complete, keeping, on_new_nodes

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ClusterName
-from failover.planner.losses import PlacementRequest, asked_by
+from failover.planner.moves.losses import PlacementRequest, asked_by
 from failover.planner.placement.free_capacity import FreeCapacity
 
 Totals = Mapping[str, Mapping[ClusterName, int]]

@@ -9,14 +9,14 @@ from failover.model.inventory import WorkloadState
 from failover.model.plan import Placement, RunKind
 from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.replicas import ReplicaMode
+from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.service import Service
 from failover.planner.fleet_view import FleetView
-from failover.planner.floor import keeps_floor
-from failover.planner.losses import Eligibility, Loss, PlacementRequest
+from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest
+from failover.planner.moves.stuck import replicas_in
 from failover.planner.placement.adapter import JointPlacement
-from failover.planner.service import Service
+from failover.planner.placement.eligibility import broken_there
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
-from failover.planner.stuck import replicas_in
-from failover.planner.targets import broken_there
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

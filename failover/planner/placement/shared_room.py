@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.scheduling import ANYWHERE
-from failover.planner.losses import PlacementRequest, asked_by
+from failover.planner.moves.losses import PlacementRequest, asked_by
 from failover.planner.placement.engine.problem import Choice, EngineProblem
 from failover.planner.placement.free_capacity import FreeCapacity
 

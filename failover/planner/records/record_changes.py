@@ -14,10 +14,10 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import WHOLE, RecordChange, RecordSet, RecordType
 from failover.model.zones import DNSName, Publish
+from failover.planner.clients.worse_off import DISTRUSTS_PROBES
 from failover.planner.fleet_view import FleetView
+from failover.planner.placement.eligibility import last_resorts
 from failover.planner.records.switching import away_from_sources, client_shares, shares_sentence
-from failover.planner.targets import last_resorts
-from failover.planner.worse_off import DISTRUSTS_PROBES
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import PlacementRequest
-from failover.planner.stuck import quoted, replicas_in
+from failover.planner.moves.losses import PlacementRequest
+from failover.planner.moves.stuck import quoted, replicas_in
 from failover.planner.target.cluster_replicas import cluster_replicas
 
 

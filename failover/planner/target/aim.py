@@ -9,10 +9,10 @@ from failover.model.inventory import WorkloadState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import AfterPlan, Duties, Duty, duties_of
-from failover.planner.needs import clients_in, need_of
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.room import Room

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import is_single_writer
+from failover.planner.moves.losses import is_single_writer
 from failover.planner.target.resting import resting_of
 
 

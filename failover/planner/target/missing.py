@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
+from failover.planner.clients.harm import LEAST_READY
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
-from failover.planner.losses import candidates
+from failover.planner.moves.losses import candidates
 from failover.planner.target.division import filled
 from failover.planner.target.room import Room
 from failover.planner.target.target import Target, Targets, client_weights, may_change

@@ -10,8 +10,9 @@ from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.resting import OUTSIDE, RestingReplicas
 from failover.model.steps import ScaleStep, Step
-from failover.planner.drained import drained_without
 from failover.planner.fleet_view import FleetView
+from failover.planner.objects.drained import drained_without
+from failover.planner.placement.eligibility import target_refusal
 from failover.planner.target.division import divided, filled, placement_digest
 from failover.planner.target.resting import (
     BaselineRows,
@@ -21,7 +22,6 @@ from failover.planner.target.resting import (
     resting_of,
     written_total,
 )
-from failover.planner.targets import target_refusal
 
 
 def resting_rows(

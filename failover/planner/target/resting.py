@@ -13,7 +13,7 @@ from failover.model.resources import places_on, total
 from failover.model.resting import UNDIVIDED
 from failover.planner.databases.beside import STANDBY_GROUPS
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import asked_by, is_single_writer
+from failover.planner.moves.losses import asked_by, is_single_writer
 from failover.planner.objects.residents import companions, is_resident
 from failover.planner.target.cluster_replicas import ClusterReplicas, replicas_by_cluster
 from failover.planner.target.division import divided, filled, placement_digest

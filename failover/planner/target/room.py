@@ -9,10 +9,10 @@ from failover.model.inventory import WorkloadState
 from failover.model.policy import Workload, WorkloadRef
 from failover.model.resources import Resources, places_on, total
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import Eligibility, asked_by
+from failover.planner.moves.losses import Eligibility, asked_by
+from failover.planner.placement.eligibility import target_refusals
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.free_room import free_room
-from failover.planner.targets import target_refusals
 
 
 @dataclass(frozen=True, slots=True)

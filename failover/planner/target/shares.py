@@ -7,11 +7,11 @@ from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import Service, service_at
 from failover.planner.fleet_view import FleetView
-from failover.planner.harm import LEAST_READY
-from failover.planner.losses import candidates
-from failover.planner.needs import clients_in, need_of
-from failover.planner.service import Service, service_at
+from failover.planner.moves.losses import candidates
 from failover.planner.target.room import Room
 from failover.planner.target.target import Target, Targets, homes_of
 from failover.planner.together.groups import published_in

@@ -12,14 +12,14 @@ from math import ceil
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
+from failover.planner.clients.floor import floor_replicas
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
-from failover.planner.floor import floor_replicas
-from failover.planner.harm import LEAST_READY
 from failover.planner.intended.names import is_known
-from failover.planner.losses import candidates, is_single_writer
-from failover.planner.needs import clients_in
+from failover.planner.moves.losses import candidates, is_single_writer
+from failover.planner.moves.stuck import replicas_in, stuck_in
 from failover.planner.presence import Presence, presence_in
-from failover.planner.stuck import replicas_in, stuck_in
 from failover.planner.target.resting import WorkloadReplicas, resting_of
 from failover.planner.target.room import Room
 from failover.planner.together.groups import Group, group_by_workload, runs_in_each

@@ -4,8 +4,8 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
+from failover.planner.moves.volumes import refusal_for_data
 from failover.planner.target.target import Target, Targets, homes_of
-from failover.planner.volumes import refusal_for_data
 
 
 def writer_homes(fleet: FleetView, target: Target) -> list[ClusterName]:

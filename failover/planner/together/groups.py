@@ -12,7 +12,7 @@ from failover.model.policy import Application, PlacementRule, Workload, Workload
 from failover.model.records import RecordChange
 from failover.model.replicas import ReplicaMode
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import PlacementRequest, is_single_writer
+from failover.planner.moves.losses import PlacementRequest, is_single_writer
 from failover.planner.records.record_changes import clusters_behind
 
 Replicas = dict[tuple[ClusterName, WorkloadRef], int]

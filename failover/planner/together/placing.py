@@ -11,7 +11,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, WorkloadRef
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import (
+from failover.planner.moves.losses import (
     Eligibility,
     Loss,
     PlacementRequest,
@@ -20,12 +20,12 @@ from failover.planner.losses import (
     may_move_writers,
     measure_loss,
 )
+from failover.planner.moves.stuck import replicas_in
 from failover.planner.placement.adapter import JointPlacement, place_jointly
+from failover.planner.placement.eligibility import last_resorts
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.steps.release_stuck import added_there
-from failover.planner.stuck import replicas_in
 from failover.planner.target.resting import resting_of
-from failover.planner.targets import last_resorts
 from failover.planner.together.groups import Group, groups_of, published_in, wanted
 
 Cases = Mapping[ApplicationName, Sequence[PlacementRequest]]

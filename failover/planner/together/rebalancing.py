@@ -15,7 +15,13 @@ from dataclasses import dataclass, field, replace
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Workload, WorkloadRef
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import Eligibility, PlacementRequest, asked_by, candidates, is_single_writer
+from failover.planner.moves.losses import (
+    Eligibility,
+    PlacementRequest,
+    asked_by,
+    candidates,
+    is_single_writer,
+)
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.together.groups import Group, Replicas, wanted
 

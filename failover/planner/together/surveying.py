@@ -9,12 +9,12 @@ from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
 from failover.planner.fleet_view import FleetView
-from failover.planner.losses import Eligibility, PlacementRequest, demand_key, placement_requests
+from failover.planner.moves.losses import Eligibility, PlacementRequest, demand_key, placement_requests
 from failover.planner.placement.adapter import held_there, problem_of
+from failover.planner.placement.eligibility import target_refusals
 from failover.planner.placement.engine import problem as joint
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import before_later_groups
-from failover.planner.targets import target_refusals
 from failover.planner.together.groups import Group, groups_of
 from failover.planner.together.placing import place_together
 

@@ -49,7 +49,7 @@ from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step,
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner import end_preparation, plan, survivability
-from failover.planner.survival import LossOutcome
+from failover.planner.what_if.survival import LossOutcome
 from failover.policy.released import with_releases
 from tests.planner.fleet import (
     NOW,

@@ -13,10 +13,10 @@ from failover.model.ids import ClusterName
 from failover.model.plan import Plan
 from failover.model.replication import DatabaseState, Look
 from failover.model.time import Now
-from failover.planner import volumes
 from failover.planner.databases import promoting
 from failover.planner.databases.deposed import plan_fence
 from failover.planner.databases.situation import Situation
+from failover.planner.moves import volumes
 
 from .health_and_execution import Patch, nothing
 

@@ -10,8 +10,8 @@ from typing import Any
 
 from msgspec import structs
 
-from failover.controller import election
 from failover.controller.decisions import operator_commands
+from failover.controller.leading import election
 from failover.controller.runs import apply_changes, raise_fence
 from failover.controller.state import context, leadership
 from failover.controller.state.context import Context

@@ -7,7 +7,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from failover.controller import policy_in_force, policy_watcher
+from failover.controller.policies import policy_in_force, policy_watcher
 from failover.controller.runs import ready_replicas, wait_steps
 from failover.controller.state import context, steady_clock
 from failover.execution.guards import admission, blast_radius, check_rules, permits, record_rules, scale_rules
@@ -17,9 +17,11 @@ from failover.model.errors import PolicyError
 from failover.model.journal import StepDone, StepState
 from failover.model.plan import RunKind
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
-from failover.planner import failing_checks, losses, planning, relocation
+from failover.planner import planning
+from failover.planner.clients import failing_checks
 from failover.planner.failback import failback
 from failover.planner.failback import steps as failback_steps
+from failover.planner.moves import losses, relocation
 from failover.planner.placement import adapter, free_capacity
 from failover.planner.records import ramp
 from failover.planner.steps import split

@@ -17,8 +17,8 @@ from failover.model import deletion
 from failover.model.errors import Refused, UsageError
 from failover.model.journal import StepDone
 from failover.model.objects import WORKLOAD_KINDS, ObjectAction, ObjectStanding, ObjectState, OwnedObject
-from failover.planner import cron_jobs, deploy, division, planning
-from failover.planner.objects import creation, proof, removal, standing
+from failover.planner import planning
+from failover.planner.objects import creation, cron_jobs, deploy, division, proof, removal, standing
 from failover.planner.objects.fates import Fate
 
 from .health_and_execution import Patch, nothing

@@ -2,9 +2,9 @@
 
 from typing import Any
 
+from failover.controller.policies.stored_policy import StoredPolicySource, revisions_in
 from failover.controller.schedule.calendar import Calendar
 from failover.controller.schedule.time_windows import Windows
-from failover.controller.stored_policy import StoredPolicySource, revisions_in
 
 from .health_and_execution import Patch
 

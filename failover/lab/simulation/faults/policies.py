@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from failover.controller.policy_watcher import PolicySource
+from failover.controller.policies.policy_watcher import PolicySource
 from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.fleet import edit_policy

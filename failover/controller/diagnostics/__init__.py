@@ -1,0 +1,1 @@
+"""The checks that a person asks for: `validate --live`, `probe`, and `dns status`, `discover`, `prepare` and `selftest`. None opens a run."""

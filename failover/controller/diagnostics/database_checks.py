@@ -1,0 +1,208 @@
+"""`validate --live` for databases: the drivers' own checks, the members' roles and histories, and our manifests. Changes nothing."""
+
+import asyncio
+import json
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+
+from failover.controller.state.databases import PROOF_LOOKS, PROOF_PAUSE_S
+from failover.databases import OpenDrivers
+from failover.health.replication import after_answer, after_failure
+from failover.kube.cluster import KubeCluster
+from failover.kube.database_roles import is_copy, ref_of
+from failover.kube.permissions.database_rights import restart_rights
+from failover.model.databases import Database, Driver, Promote
+from failover.model.errors import LocalFault, TargetError
+from failover.model.ids import ClusterName
+from failover.model.inventory import RightProblem
+from failover.model.objects import Manifests
+from failover.model.policy import Policy, WorkloadRef
+from failover.model.ports import Clock, DatabaseDriver
+from failover.model.replication import ARCHIVING_S, MemberRole, MemberState, Replication
+from failover.model.text import without_name
+
+PATIENCE_S = 10.0
+CheckSentence = tuple[str, bool]
+"""A sentence, and whether it is only a warning."""
+
+
+async def check_databases(
+    policy: Policy,
+    clusters: Mapping[ClusterName, KubeCluster],
+    manifests: Collection[Manifests],
+    clock: Clock,
+) -> list[RightProblem]:
+    opened = OpenDrivers(clock)
+    try:
+        await opened.follow(policy, clusters)
+        found = await asyncio.gather(
+            *(
+                check_database(policy.database(name), one, manifests, clock)
+                for name, one in opened.drivers.items()
+            ),
+            *(_restarts(policy, one) for one in clusters.values()),
+        )
+    finally:
+        await opened.close()
+    closed = (RightProblem(target=f"database {name}", sentence=why) for name, why in opened.closed.items())
+    return [*closed, *scaled_members(policy), *(one for some in found for one in some)]
+
+
+def scaled_members(policy: Policy) -> Iterator[RightProblem]:
+    """Patroni's fence is 0 replicas, and a workload's replicas are the planner's to set."""
+    for database in policy.databases:
+        for member in (one for one in database.members if one.stateful_set):
+            ref = WorkloadRef(object_kind="StatefulSet", namespace=member.namespace, name=member.stateful_set)
+            for application in (
+                one for one in policy.applications if ref in one.workloads_at(member.cluster)
+            ):
+                yield RightProblem(
+                    target=f"database {database.name} at {member.cluster}",
+                    sentence=f"{ref} is a workload of {application.name}, whose runs would stop it or lift its fence: take it out there",
+                )
+
+
+async def _restarts(policy: Policy, cluster: KubeCluster) -> list[RightProblem]:
+    try:
+        return await cluster.direct.missing(restart_rights(policy, cluster.name))
+    except TargetError:
+        return []  # the check of the cluster names the cause
+
+
+async def check_database(
+    database: Database, driver: DatabaseDriver, manifests: Collection[Manifests], clock: Clock
+) -> list[RightProblem]:
+    """A member that the driver's check has faulted is not named again for its silence."""
+    checked, seen = await asyncio.gather(driver.check(), _watch(database, driver, clock))
+    faulted = {one.target for one in checked if not one.warning}
+    head = f"database {database.name}"
+    found = [
+        replace(one, target=f"{head} at {one.target}" if one.target in database.clusters else head)
+        for one in checked
+    ]
+    for member in (one for one in seen.members if one.cluster not in faulted):
+        said = (
+            *_of_member(member, seen),
+            *_of_archive(database, member, seen),
+            *_of_manifests(database, member, manifests),
+        )
+        target = f"{head} at {member.cluster}"
+        found += [RightProblem(target=target, sentence=text, warning=warning) for text, warning in said]
+    return found + [
+        RightProblem(target=head, sentence=text, warning=warning)
+        for text, warning in _of_roles(database, seen)
+    ]
+
+
+async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Replication:
+    """It takes several answers to see that a copy follows."""
+    seen = Replication()
+
+    async def look(cluster: ClusterName) -> None:
+        nonlocal seen
+        before, asked = seen, clock.now().mono
+        try:
+            async with asyncio.timeout(PATIENCE_S):
+                answer = await driver.look(cluster)
+        except (TargetError, TimeoutError) as error:
+            why = str(error) or f"no answer within {PATIENCE_S:g} s"
+            seen = after_failure(seen, cluster, why, our_fault=isinstance(error, LocalFault))
+        else:
+            seen = after_answer(seen, cluster, answer, asked_mono=asked, when_asked=before, deposed=())
+
+    await asyncio.gather(*map(look, database.clusters))
+    for _ in range(PROOF_LOOKS):
+        answering = [one for one in seen.members if not one.error]
+        if seen.writer is None or all(
+            one.follows or one.look.from_archive for one in answering if one.look.role is MemberRole.COPY
+        ):
+            break
+        await clock.sleep(PROOF_PAUSE_S)
+        await asyncio.gather(*(look(one.cluster) for one in answering))
+    return seen
+
+
+def _of_member(member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
+    look = member.look
+    if look.obstacle:
+        yield f"cannot change its role: {look.obstacle}", False
+    if look.commit_obstacle:
+        yield (
+            f"{'commits' if look.role is MemberRole.WRITER else 'as the writer, it would commit'} nothing: {look.commit_obstacle}",
+            False,
+        )
+    if member.error or look.role is MemberRole.UNKNOWN:
+        why = without_name(member.error, member.cluster) or look.detail or look.unsteady
+        yield f"does not tell its role: {why}", bool(look.unsteady and not member.error)
+    elif look.role is MemberRole.STOPPED:
+        yield "is stopped, so it cannot take the writer: `failover database status` says what it needs", True
+    elif member.diverged:
+        yield f"is no copy: {member.diverged}. Correct the policy, or save its data and clone it anew", False
+    elif (
+        look.role is MemberRole.COPY and seen.writer is not None and not (member.follows or look.from_archive)
+    ):
+        yield f"was not seen to follow the writer at {seen.writer}: `failover database status` says why", True
+
+
+def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
+    """The limits of the policy that a copy cannot meet, because the writer archives too seldom."""
+    if member.look.role is not MemberRole.COPY or not member.look.from_archive or seen.writer is None:
+        return
+    if (timeout_s := seen.member(seen.writer).look.archive_timeout_s) is None:
+        yield (
+            f"an archive feeds it, and {seen.writer} has no archive_timeout: a loss can take the writes of any time. Set one",
+            True,
+        )
+        return
+    lag_s = timeout_s + ARCHIVING_S
+    cause = f"an archive feeds it, and {seen.writer} has an archive_timeout of {timeout_s:g} s, so it lags by up to {lag_s:g} s"
+    remedy = "Lower archive_timeout, let it stream, or allow that lag"
+    if database.rpo_s is not None and database.rpo_s < lag_s:
+        yield f"cannot meet the rpo of {database.rpo_s:g} s: {cause}. {remedy}", False
+    if database.max_lag_s < lag_s and (database.sets_max_lag or database.promote is not Promote.PERSON):
+        limit = "maxLag" if database.sets_max_lag else "the default maxLag of an automatic promotion"
+        yield f"cannot meet {limit}, {database.max_lag_s:g} s: {cause}. {remedy}", False
+
+
+def _of_roles(database: Database, seen: Replication) -> Iterator[CheckSentence]:
+    answering = [one for one in seen.members if not one.error and one.look.role is not MemberRole.UNKNOWN]
+    writers = [one.cluster for one in answering if one.look.role is MemberRole.WRITER]
+    systems = {one.look.system for one in answering if one.look.system}
+    if len(systems) > 1 and not any(one.diverged for one in answering):
+        yield (
+            "its members are different databases, and no copies of each other: correct the policy, or clone them anew",
+            False,
+        )
+    if len(writers) > 1:
+        command = f"failover database promote {database.name} --to CLUSTER --accept-loss"
+        yield f"has two writers, at {' and '.join(writers)}: decide whose writes count, by `{command}`", False
+    elif not writers and len(answering) == len(database.members):
+        moving = any(one.look.unsteady for one in answering)
+        yield (
+            f"has no writer: `failover database status {database.name}` names the command that gives it one",
+            moving,
+        )
+
+
+def _of_manifests(
+    database: Database, member: MemberState, manifests: Collection[Manifests]
+) -> Iterator[CheckSentence]:
+    """A deploy keeps the role of a Cluster that exists. It creates a missing one as its manifest says."""
+    if database.driver is not Driver.CLOUDNATIVE_PG or member.look.configured not in (
+        MemberRole.COPY,
+        MemberRole.STOPPED,
+    ):
+        return
+    ref = ref_of(database.member(member.cluster))
+    for each in (one for one in manifests if member.cluster in one.clusters):
+        for item in (one for one in each.objects if one.ref == ref):
+            spec = json.loads(item.body_at(member.cluster)).get("spec")
+            replica = spec.get("replica") if isinstance(spec, dict) else None
+            if not is_copy(ref.name, replica if isinstance(replica, dict) else None):
+                yield (
+                    (
+                        f"the manifests of {each.application} make it the writer, which it is not. A deploy keeps its role, but once its "
+                        "Cluster is deleted, a deploy or sync creates a second writer: name the present writer in `replica` and `bootstrap`"
+                    ),
+                    True,
+                )

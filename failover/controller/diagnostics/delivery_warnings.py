@@ -1,0 +1,93 @@
+"""Names the workloads whose replicas a delivery tool would put back, each with the remedy for that tool."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from failover.kube.workloads.scaled_objects import GROUP, KIND
+from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
+from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
+from failover.model.inventory import WorkloadState
+
+SOURCES = {
+    Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),
+    Tool.FLUX_KUSTOMIZE: ("Flux", "Kustomization", "at its next reconciliation"),
+    Tool.FLUX_HELM: ("Flux", "HelmRelease", "at its next upgrade or drift correction"),
+    Tool.HELM: ("Helm", "release", "at its next upgrade, or fail there on a conflict"),
+}
+"""For each tool: its name, its word for a source, and when it writes."""
+DOUBTS = {
+    Certainty.DEFAULT: "1 is also the default",
+    Certainty.HIDDEN: "failover wrote it last",
+}
+"""Why an object does not show whether its manifest names the number."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Number:
+    """The object whose number a failover changes. `fields`: of its `spec`, the first one always."""
+
+    group: str
+    kind: str
+    name: str
+    fields: tuple[str, ...]
+
+    @property
+    def paths(self) -> str:
+        return f"[{', '.join(f'/spec/{field}' for field in self.fields)}]"
+
+    @property
+    def target(self) -> str:
+        return f"target: {{kind: {self.kind}, name: {self.name}}}"
+
+
+def put_back(state: WorkloadState) -> Iterator[str]:
+    """A sentence for the replicas of a workload, and one for its autoscaler, where a tool would put them back."""
+    ref, scaler = state.ref, state.autoscaler
+    # A chart with an autoscaler usually leaves the replicas out.
+    if state.delivery is not None and (scaler is None or state.delivery.evidence is Certainty.NAMED):
+        number = Number(group=ref.api.group, kind=ref.object_kind, name=ref.name, fields=(ref.api.field,))
+        yield _sentence(state.delivery, f"the replicas of {ref}", number)
+    if scaler is not None and scaler.delivery is not None:
+        fields, name = limit_fields(scaler.name), scaler.name.removeprefix(SCALED_OBJECT)
+        group, kind = ("autoscaling", "HorizontalPodAutoscaler") if name == scaler.name else (GROUP, KIND)
+        number = Number(group=group, kind=kind, name=name, fields=fields)
+        yield _sentence(scaler.delivery, f"{fields[0]} of the autoscaler {name} of {ref}", number)
+
+
+def _sentence(delivery: Delivery, what: str, number: Number) -> str:
+    tool, word, when = SOURCES[delivery.tool]
+    source = f"the {word} {delivery.source}" if delivery.source else f"its {word}"
+    doubt = DOUBTS.get(delivery.evidence)
+    unsure = (
+        f", if its manifest names `{number.fields[0]}` ({doubt}, so the object does not tell)"
+        if doubt
+        else ""
+    )
+    return (
+        f"{tool} would put {what} back {when}{unsure}: {_remedy(delivery.tool, source, number)}; the annotation "
+        f'`{REPLICAS_IGNORED}: "true"` on the {number.kind} then ends this warning (docs/gitops.md)'
+    )
+
+
+def _remedy(tool: Tool, source: str, number: Number) -> str:
+    """An autoscaler needs its limits, so these cannot be left out of a manifest as replicas can."""
+    ignore = f"ignore: [{{paths: {number.paths}, {number.target}}}]"
+    of_workload = number.fields == ("replicas",)
+    match tool:
+        case Tool.ARGO_CD:
+            rule = f"group: {number.group}, kind: {number.kind}, name: {number.name}, jsonPointers: {number.paths}"
+            return f"give {source} `ignoreDifferences: [{{{rule}}}]` and the sync option `RespectIgnoreDifferences=true`"
+        case Tool.FLUX_KUSTOMIZE:
+            other = ", or take `replicas` out of the manifest" if of_workload else ""
+            return f"give {source} `{ignore}` (kustomize-controller 1.9 or later){other}"
+        case Tool.FLUX_HELM if of_workload:
+            patch = f'{number.target}, patch: "[{{op: remove, path: /spec/replicas}}]"'
+            return f"give {source} `postRenderers: [{{kustomize: {{patches: [{{{patch}}}]}}}}]`"
+        case Tool.FLUX_HELM:
+            return (
+                f"give {source} `driftDetection.{ignore}`, and suspend it from a failover until the failback"
+            )
+        case Tool.HELM if of_workload:
+            return f"take the line `replicas:` out of the template in the chart of {source}"
+        case Tool.HELM:
+            return f"let the chart of {source} keep the autoscaler's present limits, by `lookup`"

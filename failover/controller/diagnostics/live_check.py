@@ -1,0 +1,313 @@
+"""Asks clusters, zones and databases everything that a failover would need, for `validate --live` and scheduled checks. Changes nothing.
+
+The control plane of each cluster is judged as a running controller judges it: by a reading with the credentials of its kubeconfig,
+and by `/readyz` without any, as vantages ask it. The vantages' votes come from the status of a running controller.
+"""
+
+import asyncio
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.delivery_warnings import put_back
+from failover.controller.diagnostics.name_checks import name_problems
+from failover.controller.state.observed import workloads_at, zone_names
+from failover.health.votes import HIDDEN
+from failover.model.codec import to_plain
+from failover.model.errors import TargetError
+from failover.model.ids import ClusterName
+from failover.model.inventory import ClusterInventory, RightProblem
+from failover.model.objects import Manifests
+from failover.model.observation import Outcome, ProbeResult, Signal
+from failover.model.policy import FenceMode, Policy
+from failover.model.ports import Cluster, DNSZone, Sender
+from failover.model.records import CAPABILITIES, RecordType
+from failover.model.store_member import StoreMember
+from failover.planner.placement.eligibility import no_capacity
+from failover.status.document import ClusterRow, Status, VantageRow
+from failover.status.of_members import layout_warnings, member_warnings
+
+if TYPE_CHECKING:
+    from failover.dnszones.switches.memory import Documents
+    from failover.kube.cluster import KubeCluster
+    from failover.kube.connection.config import ClusterConfig
+
+Row = dict[str, Any]
+PATIENCE_S = 10.0
+"""As long as a reading waits: one probe that fails must not come from a busy machine."""
+NAMED_MAX = 5
+COST = "its loss would be `DATA_PLANE_DOWN`, never `DOWN` (docs/concepts.md says what that costs)"
+
+
+async def check_live(
+    policy: Policy, seen: Status | None, manifests: Collection[Manifests], documents: "Documents"
+) -> list[Row]:
+    """Problems and warnings, each with its target. `seen`: the status of a controller that runs with this fleet."""
+    from failover.controller.diagnostics.database_checks import check_databases
+    from failover.dnszones import open_zones
+    from failover.kube import access_warnings, open_clusters
+
+    clock = SystemClock()
+    clusters, closed = open_clusters(policy, clock)
+    zones = open_zones(policy, clock, documents=documents)
+    found = [RightProblem(target=name, sentence=sentence) for name, sentence in closed.items()]
+    found += [
+        RightProblem(target=item.cluster, sentence=f"{item.sentence}. {item.remedy}", warning=True)
+        for item in access_warnings(clusters, closed, clock.now().wall)
+    ]
+    try:
+        told = await asyncio.gather(
+            _clusters(policy, clusters, manifests, alone=seen is None),
+            *(check_zone(policy, item) for item in zones.values()),
+            check_databases(policy, clusters, manifests, clock),
+        )
+    finally:
+        await asyncio.gather(
+            *(cluster.close() for cluster in clusters.values()), *(zone.close() for zone in zones.values())
+        )
+    found += [item for items in told for item in items]
+    if seen is not None:
+        named = {item.target for item in found if not item.warning}
+        found += [item for item in seen_by_vantages(seen) if item.target not in named]
+    return [to_plain(item) for item in found]
+
+
+def passed_sentence(policy: Policy) -> str:
+    """The summary of a `check_live` without problems. That check sends a name server an empty update, and only reads an API."""
+    granted = "every cluster grants the rights that a failover needs"
+    untried = [one.name for one in policy.zones if CAPABILITIES[one.provider].http_api]
+    if not untried:
+        return f"{granted}, and every zone accepts updates"
+    return (
+        f"{granted}, and every zone can be read. The right to change {', '.join(untried)} was not tried: "
+        "`failover dns selftest ZONE` tries it"
+    )
+
+
+# -- from here ---------------------------------------------------------------------------------------------------------
+
+
+async def _clusters(
+    policy: Policy,
+    clusters: "dict[ClusterName, KubeCluster]",
+    manifests: Collection[Manifests],
+    *,
+    alone: bool,
+) -> list[RightProblem]:
+    """Rights, and whether each cluster could be a target. `alone`: no vantages say what they can ask."""
+    from failover.probes import ProberSet, build_definitions
+
+    servers = {name: cluster.api_server for name, cluster in clusters.items()}
+    asked = {
+        item.subject.cluster: replace(item, timeout_s=PATIENCE_S)
+        for item in build_definitions(policy, servers, lambda path: "")
+        if item.signal is Signal.CONTROL_PLANE
+    }
+    prober = ProberSet()
+    try:
+        answers, checked = await asyncio.gather(
+            asyncio.gather(*(prober.probe(item) for item in asked.values())),
+            asyncio.gather(
+                *(_cluster(policy, name, cluster, manifests) for name, cluster in clusters.items())
+            ),
+        )
+    finally:
+        await prober.close()
+    ready = dict(zip(asked, answers, strict=True))
+    found = [item for items in checked for item in items]
+    broken = {item.target for item in found if not item.warning}
+    readable = {name: item for name, item in ready.items() if name not in broken}
+    return [*found, *_not_ready(readable), *(_hidden_from_here(readable) if alone else ())]
+
+
+async def _cluster(
+    policy: Policy, name: ClusterName, cluster: "KubeCluster", manifests: Collection[Manifests]
+) -> list[RightProblem]:
+
+    async def read() -> ClusterInventory | str:
+        try:
+            return await cluster.inventory(workloads_at(policy, name))
+        except TargetError as error:
+            return f"can be no target, because it cannot be read: {error}"
+
+    found, seen = await asyncio.gather(check_cluster(policy, name, cluster, manifests), read())
+    if isinstance(seen, str):
+        problems, warnings = [seen], []
+    else:
+        refusal = no_capacity(policy.fleet.cluster(name), seen)
+        problems = [f"can be no target: {refusal.sentence}"] if refusal is not None else []
+        problems += [f"{ref} is unknown: {why}" for ref, why in seen.unread]
+        warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
+    if any(not item.warning for item in found):
+        problems = []  # the check of the rights has named the cause
+    return [*found, *(RightProblem(target=name, sentence=one) for one in problems), *warnings]
+
+
+async def growth_warnings(policy: Policy, name: ClusterName, config: "ClusterConfig") -> list[RightProblem]:
+    """Compares a cluster's `assumedFree` with the present limits of its node autoscaler."""
+    from failover.kube.capacity.growth import find_growth, overestimate
+    from failover.kube.joining.owner import OwnedCluster
+
+    if not (assumed := policy.fleet.cluster(name).assumed_free):
+        return []
+    cluster = OwnedCluster(config, SystemClock())
+    try:
+        sentence = overestimate(assumed.by_name(), await find_growth(cluster))
+    except TargetError as error:
+        sentence = f"its `assumedFree` cannot be confirmed: {error}"
+    finally:
+        await cluster.close()
+    return [RightProblem(target=name, sentence=sentence, warning=True)] if sentence else []
+
+
+async def check_cluster(
+    policy: Policy, name: ClusterName, cluster: Cluster, manifests: Iterable[Manifests] = ()
+) -> tuple[RightProblem, ...]:
+    """Missing rights, and refused changes."""
+    return await cluster.check_rights(
+        workloads_at(policy, name),
+        fence=policy.fleet.cluster(name).fence is FenceMode.POLICY,
+        manifests=[item for each in manifests if name in each.clusters for item in each.objects],
+    )
+
+
+def workload_warnings(policy: Policy, seen: ClusterInventory) -> list[RightProblem]:
+    """Workloads that automation does not move because of their volumes, and those whose replicas a tool would put back."""
+    sentences = [
+        *_single_writers(policy, seen),
+        *(one for state in seen.workloads for one in put_back(state)),
+    ]
+    return [RightProblem(target=seen.cluster, sentence=one, warning=True) for one in sentences]
+
+
+def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
+    """Workloads that are single writers by their volumes alone."""
+    for application in policy.applications:
+        for workload in application.workloads:
+            state = seen.workload(workload.ref)
+            open_ = workload.has_single_writer(by_volume=True) != workload.has_single_writer(by_volume=False)
+            if open_ and state is not None and state.single_writer:
+                yield (
+                    f"{state.ref} mounts a volume that only one node may write ({', '.join(state.claims)}): automation "
+                    "does not move it; if each cluster may run it at the same time, say `writers: many` in the policy"
+                )
+
+
+def _not_ready(answers: dict[ClusterName, ProbeResult]) -> Iterator[RightProblem]:
+    for name, result in answers.items():
+        if result.outcome is Outcome.SERVER_ERROR:
+            sentence = f"can be no target: its API server says that it is not ready ({result.detail})"
+            yield RightProblem(target=name, sentence=sentence)
+
+
+def _hidden_from_here(answers: dict[ClusterName, ProbeResult]) -> Iterator[RightProblem]:
+    """Clusters that can be read, but tell nothing to this machine without credentials; vantages will hardly hear more."""
+    hidden: dict[str, list[str]] = {}
+    for name, result in answers.items():
+        if result.outcome not in (Outcome.OK, Outcome.SERVER_ERROR):
+            hidden.setdefault(result.detail, []).append(name)
+    for detail, names in hidden.items():
+        yield _hidden(names, f"`/readyz` tells nothing without credentials ({detail})")
+
+
+def _hidden(names: Iterable[str], why: str) -> RightProblem:
+    sentence = f"{why}, so only the controller's own reading says that the control plane is up; {COST}"
+    return RightProblem(target=", ".join(names), sentence=sentence, warning=True)
+
+
+async def check_zone(policy: Policy, zone: DNSZone) -> list[RightProblem]:
+    """Problems that would hinder a failover in this zone, and names that no client can use yet, perhaps because the policy misspells them."""
+    name, (names, _) = zone.name, zone_names(policy.publishers, zone.name)
+    found = list(await zone.check(names))
+    failed = any(not item.warning for item in found)
+    try:
+        state = await zone.read(names, ())
+    except TargetError as error:
+        return found if failed else [*found, RightProblem(target=name, sentence=str(error))]
+    found += name_problems(policy, state, private=zone.private)
+    there = {item.key for item in state.record_sets}
+    absent = [
+        f"{owner} {kind}"
+        for owner, kind in names
+        if (owner, kind) not in there and kind != RecordType.STEERED
+    ]
+    if absent and not failed:
+        listed = ", ".join(absent[:NAMED_MAX]) + (" …" if len(absent) > NAMED_MAX else "")
+        sentence = f"has no record {listed} yet: create it, or correct the name in the policy"
+        found.append(RightProblem(target=name, sentence=sentence, warning=True))
+    return found
+
+
+async def check_notifiers(policy: Policy, sender: Sender) -> list[Row]:
+    """Notifiers whose files cannot be used. Nothing is sent: only `notify test` shows that a receiver can be reached."""
+    found = []
+    for notifier in policy.notifiers:
+        try:
+            await sender.check(notifier)
+        except TargetError as error:
+            found.append(to_plain(RightProblem(target=f"notifier {notifier.name}", sentence=str(error))))
+    return found
+
+
+# -- from the vantages -------------------------------------------------------------------------------------------------
+
+
+def seen_by_vantages(status: Status) -> Iterator[RightProblem]:
+    """Vantages that have no vote, and clusters that their votes keep from being a target."""
+    if status["warm_up"]:
+        yield RightProblem(target="vantages", sentence="are still warming up", warning=True)
+        return
+    away = [item for item in status["vantages"] if item["state"] != "ok" and not item["cordoned"]]
+    for item in away:
+        yield RightProblem(target=f"vantage {item['name']}", sentence=f"has no vote: {_why_away(item)}")
+    for cluster in status["clusters"]:
+        if cluster["verdict"] != "HEALTHY" and not cluster.get("witness"):
+            yield RightProblem(target=cluster["name"], sentence=f"can be no target: {cluster['sentence']}")
+    yield from _unreached(status["clusters"], {item["name"] for item in away})
+    if hidden := [item["name"] for item in status["clusters"] if _hides(item)]:
+        yield _hidden(hidden, "too few vantages can or may ask the API server")
+
+
+def _hides(cluster: ClusterRow) -> bool:
+    """Whether a quorum of vantages could never see its control plane down."""
+    for signal in cluster["signals"]:
+        if signal["signal"] == Signal.CONTROL_PLANE.value:
+            away = sum(vote["reason"] == HIDDEN for vote in signal["votes"])
+            return bool(signal["configured"] - away < signal["quorum"])
+    return False
+
+
+def _why_away(vantage: VantageRow) -> str:
+    if vantage["state"] == "suspects itself":
+        return "fewer than two of its references answer, so it is cut off; see to its network"
+    since = " since the controller started" if vantage["state"] == "never seen" else ""
+    return (
+        f"it is silent{since}; see that `failover vantage --name {vantage['name']}` runs, and read in its log whether it reaches "
+        "the controller"
+    )
+
+
+def _unreached(clusters: Sequence[ClusterRow], away: Iterable[str]) -> Iterator[RightProblem]:
+    """Endpoints that single vantages do not reach, although the cluster is healthy."""
+    known = set(away)
+    for cluster in clusters:
+        for signal in cluster["signals"]:
+            if signal["signal"] != Signal.DATA_PLANE.value or cluster["verdict"] != "HEALTHY":
+                continue
+            for vote in signal["votes"]:
+                if vote["vote"] == "down" and vote["vantage"] not in known:
+                    sentence = f"does not reach the endpoint of {cluster['name']} ({vote['outcome']})"
+                    yield RightProblem(target=f"vantage {vote['vantage']}", sentence=sentence, warning=True)
+
+
+def check_members(policy: Policy, members: Sequence[StoreMember]) -> list[Row]:
+    """Warnings about a store on etcd."""
+    rows = to_plain(members)
+    found = [
+        *(sentence for _, sentence in member_warnings(rows)),
+        *layout_warnings(rows, list(policy.fleet.regions())),
+    ]
+    if all(one.trouble for one in members):
+        found.append("etcd has no quorum that this machine reaches, so nothing can be changed")
+    return [to_plain(RightProblem(target="store", sentence=sentence, warning=True)) for sentence in found]

@@ -1,0 +1,179 @@
+"""The scratch records of one selftest, with their fence. Every change needs a permit of the guards, as that of a run does."""
+
+import asyncio
+import secrets
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Any, TypeVar
+
+from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.zone_discovery import with_only
+from failover.dnszones import open_zone
+from failover.dnszones.adapter import ZoneAdapter
+from failover.dnszones.steering.memory import memory_key
+from failover.execution.guards.permits import grant_scratch
+from failover.model.errors import Conflict, FencedOff, OutcomeUnknown, Refused, Throttled
+from failover.model.ids import ClusterName, Epoch
+from failover.model.members import Routing
+from failover.model.permit import Permit
+from failover.model.policy import Policy
+from failover.model.reasons import Refusal
+from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange, ZoneState
+from failover.model.scratch_names import SCRATCH, scratch_root
+from failover.model.zones import DNSName, Zone
+
+T = TypeVar("T")
+
+ADDRESSES = ("192.0.2.1", "192.0.2.2")
+"""Reserved for documentation (RFC 5737). Each also names its member."""
+WEIGHTS = (200, 1)
+"""Nearly every answer shows the member that goes off."""
+TTL_S = 1
+REMOVALS_MAX = 5
+THROTTLED_MAX = 5
+
+
+class Displaced(FencedOff):
+    """Another selftest has begun. The newer one takes the scratch names, because it cannot tell an older one from a crash."""
+
+
+async def _patiently(request: Callable[[], Awaitable[T]]) -> T:
+    """Repeats a throttled request, which has changed nothing. The adapter's budget makes the pause."""
+    for _ in range(THROTTLED_MAX):
+        with suppress(Throttled):
+            return await request()
+    return await request()
+
+
+class ScratchZone:
+    """`zone`, `other`: two adapters, which each know only what they have read themselves.
+
+    `plain`, `members`, `latency`: the record sets as they are created.
+    """
+
+    def __init__(self, policy: Policy, entry: Zone) -> None:
+        self.entry, self._owner, self._clock = entry, policy.fleet.name, SystemClock()
+        self._holder, self._changes = secrets.token_hex(8), 0
+        self.epoch = Epoch(int(self._clock.now().wall.timestamp() * 1000))
+        self._sending: asyncio.Future[Any] | None = None
+        self.zone, self.other = (open_zone(entry, mono=self.mono) for _ in range(2))
+        steers = self.zone.capabilities.steers
+        self.plain = self._record_set("plain")
+        self.members = self._record_set("members", weights=WEIGHTS if steers else ())
+        self.latency = self._record_set("latency", routing=Routing.LATENCY)
+        self._steered = (self.members.name, self.latency.name) if steers else ()
+        names = [
+            DNSName(
+                name=name,
+                zone=entry.name,
+                record_type=RecordType.STEERED,
+                ttl=TTL_S,
+                clusters=(),
+                identifiers=tuple((ClusterName(address), address) for address in ADDRESSES),
+            )
+            for name in self._steered
+        ]
+        # A cluster of the fleet may have one of the scratch addresses, but no member here is a cluster's.
+        no_clusters = replace(policy, fleet=replace(policy.fleet, clusters=()))
+        for adapter in (self.zone, self.other):
+            adapter.follow(with_only(no_clusters, names))
+
+    def _record_set(self, label: str, **routing: Any) -> RecordSet:
+        name = f"{label}.{scratch_root(self.entry.apex)}"
+        ttl = max(TTL_S, self.zone.capabilities.minimum_ttl)
+        return RecordSet(name=name, record_type=RecordType.A, ttl=ttl, values=ADDRESSES, **routing)
+
+    def mono(self) -> float:
+        return self._clock.now().mono
+
+    async def read(
+        self, record_sets: Sequence[RecordSet], by: ZoneAdapter | None = None
+    ) -> tuple[list[RecordSet], FenceRecord]:
+        """These record sets as a run would read them, and our fence. Raises Displaced, TargetError."""
+        keys = [
+            (one.name, RecordType.STEERED if one.name in self._steered else RecordType.A)
+            for one in record_sets
+        ]
+        return self._ours(await _patiently(lambda: (by or self.zone).read(keys, [SCRATCH])), keys)
+
+    async def read_as_owner(self) -> tuple[RecordSet, FenceRecord]:
+        """`members` as addresses, whose change leaves no resting weight behind. Raises Displaced, TargetError."""
+        keys = [(self.members.name, RecordType.A)]
+        (held,), fence = self._ours(await _patiently(lambda: self.zone.read(keys, [SCRATCH])), keys)
+        return held, fence
+
+    def _ours(
+        self, state: ZoneState, keys: Sequence[tuple[str, RecordType]]
+    ) -> tuple[list[RecordSet], FenceRecord]:
+        fence, found = state.fence(SCRATCH), [held for key in keys if (held := state.find(*key))]
+        if fence is not None and fence.holder != self._holder:
+            raise Displaced("another selftest has taken the scratch names; run one at a time")
+        if fence is None or len(found) < len(keys):
+            raise Conflict(
+                "the scratch records are gone: another selftest has removed them, or the provider has lost them"
+            )
+        return found, fence
+
+    def next_fence(self, epoch: Epoch | None = None) -> FenceRecord:
+        """A fence that no earlier change has written."""
+        self._changes += 1
+        return FenceRecord(
+            owner=self._owner,
+            application=SCRATCH,
+            plan=f"change-{self._changes}",
+            generation="-",
+            epoch=epoch or self.epoch,
+            holder=self._holder,
+        )
+
+    async def change(
+        self,
+        moves: Sequence[tuple[RecordSet | None, RecordSet]],
+        before: FenceRecord | None,
+        after: FenceRecord | None = None,
+        by: ZoneAdapter | None = None,
+    ) -> None:
+        """One atomic change from the fence `before`. Raises TargetError."""
+        change = ZoneChange(
+            zone=self.entry.name,
+            application=SCRATCH,
+            changes=tuple(RecordChange(before=old, after=new) for old, new in moves),
+            fence_before=before,
+            fence_after=after or self.next_fence(),
+        )
+        permit = partial(self._permit, [new.name for _, new in moves], change.fence_after.epoch)
+        await _patiently(lambda: self._send((by or self.zone).change(permit(), change)))
+
+    async def remove(self, *, of_others: bool) -> int:
+        """Delete the scratch records, and read that none is left. Returns their number. Raises Displaced, TargetError."""
+        if self._sending is not None:
+            await asyncio.gather(self._sending, return_exceptions=True)
+        keys = [one.key for one in (self.plain, self.members, self.latency)]
+        keys += [memory_key(name, RecordType.STEERED) for name in self._steered]
+        removed = 0
+        for _ in range(REMOVALS_MAX):
+            fence = (await _patiently(lambda: self.zone.read([], [SCRATCH]))).fence(SCRATCH)
+            if fence is not None and fence.holder != self._holder and not of_others:
+                raise Displaced("another selftest has taken the scratch names, and removes them")
+            permit = self._permit([name for name, _ in keys], self.epoch)
+            with suppress(Conflict, OutcomeUnknown, Throttled):
+                if not (count := await self._send(self.zone.remove_scratch(permit, keys, fence))):
+                    return removed
+                removed += count
+        raise Conflict(f"the scratch records are still there after {REMOVALS_MAX} deletions")
+
+    async def _send(self, request: Awaitable[T]) -> T:
+        """The request goes on after Ctrl-C, so that `remove` can wait for it: otherwise it could land after the removal."""
+        self._sending = sending = asyncio.ensure_future(request)
+        return await asyncio.shield(sending)
+
+    def _permit(self, names: Sequence[str], epoch: Epoch) -> Permit:
+        found = grant_scratch(self.entry, SCRATCH, names, epoch=epoch, now_mono=self.mono())
+        if isinstance(found, Refusal):
+            raise Refused([found])
+        return found
+
+    async def close(self) -> None:
+        await asyncio.gather(self.zone.close(), self.other.close())

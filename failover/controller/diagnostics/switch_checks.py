@@ -1,0 +1,158 @@
+"""`dns discover` and `dns selftest` at a switch. Neither switches a member."""
+
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from failover.controller.diagnostics.name_checks import name_problems
+from failover.controller.state.observed import zone_names
+from failover.dnszones.switches.memory import Documents
+from failover.dnszones.switches.port import ANY_NAME
+from failover.dnszones.switches.zone import Boards, SwitchZone
+from failover.model.errors import LocalFault, NotFound, Rejected, TargetError
+from failover.model.policy import Policy
+from failover.model.ports import DNSZone
+from failover.model.records import WHOLE, RecordSet
+from failover.model.text import counted, without_name
+from failover.model.zones import Zone
+
+Row = dict[str, Any]
+
+UNTRIED = "only `failover drill` shows that, and that clients follow"
+
+
+async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
+    """As `zone_discovery.discover`. A board that knows no name, and has none in the policy, stands under the apex."""
+    (boards, memory), entry = await zone.look(), zone.entry
+    written = {
+        one.name: item.name for item in policy.applications for one in item.dns if one.zone == zone.name
+    }
+    names = {*written, *boards} - {ANY_NAME} or ({entry.apex} if boards else set())
+    rows = [
+        _row(policy, zone, name, zone.record_set(name, boards, memory), written.get(name, ""), boards)
+        for name in sorted(names)
+    ]
+    notes = [zone.memory.unknown] if zone.memory.unknown else []
+    if zone.vendor.by_name:
+        controls = ", ".join(
+            f"{one.name} ({'on' if one.on else 'off'})" for one in boards[ANY_NAME].positions
+        )
+        notes.append(
+            f"routing controls: {controls or 'none'}. Name those that are not called as their clusters by "
+            "`steer: {CLUSTER: CONTROL}`"
+        )
+    if ANY_NAME in boards and not written:
+        notes.append(
+            f"{entry.provider} does not know the name that clients ask for: write it in the place of {entry.apex}"
+        )
+    return {"zone": zone.name, "provider": entry.provider, "names": rows, "others": [], "notes": notes}
+
+
+def _row(
+    policy: Policy, zone: SwitchZone, name: str, held: RecordSet | None, application: str, boards: Boards
+) -> Row:
+    why = held.unwritable if held is not None else f"{name} has no members at {zone.entry.provider}"
+    members = held.members if held is not None else ()
+    clusters = [one.value for one in members if not one.foreign]
+    line: Row = {
+        "name": name.rstrip("."),
+        "zone": zone.name,
+        "steer": True if clusters else {"CLUSTER": "MEMBER"},
+    }
+    line |= {"clusters": clusters} if 0 < len(clusters) < len(policy.fleet.clusters) else {}
+    resource, attributes = zone.vendor.terraform
+    if not resource and held is not None:
+        own = {one.records[0].identifier for one in members if not (one.foreign and clusters)}
+        kinds = {one.resource for board in boards.values() for one in board.positions if one.name in own}
+        resource = " and ".join(sorted(kinds))
+    return {
+        "name": name,
+        "type": "steered",
+        "application": application,
+        "routing": "switched members",
+        "members": [
+            {
+                "cluster": "" if one.foreign else one.value,
+                "identifier": one.records[0].identifier,
+                "targets": list(one.records[0].targets),
+                "weight": None,
+                "share": None,
+                "role": _role(held, one.value, known=one.foreign or not zone.memory.unknown),
+            }
+            for one in members
+            if held is not None
+        ],
+        "policy": None if why or application else line,
+        "reason": why,
+        "next": zone.warnings(held, boards) if held is not None else [],
+        "terraform": {"resource": resource, "line": f"lifecycle {{ ignore_changes = [{attributes}] }}"}
+        if resource and not why
+        else None,
+    }
+
+
+def _role(held: RecordSet, value: str, *, known: bool) -> str:
+    """`known`: the store says what failover has switched."""
+    now = "on" if held.weight_of(value) else "off"
+    if held.has_dials and 0 < held.weight_of(value) < WHOLE:
+        now = f"on at {held.weight_of(value):g} %"
+    if not known:
+        return f"{now}, unknown by whom"
+    if resting := next((one for one in held.resting if one.value == value), None):
+        return f"switched back {now} by somebody" if resting.overwritten else f"switched {now} by failover"
+    return now if now != "on" else "standby" if held.is_standby(value) else ""
+
+
+async def selftest_switch(policy: Policy, entry: Zone, acting: DNSZone | None, documents: Documents) -> Row:
+    """As `zone_selftest.selftest`. Raises TargetError if the members cannot be listed."""
+    if isinstance(acting, SwitchZone):
+        results = await _results(policy, acting)
+    else:
+        zone = SwitchZone(entry, mono=time.monotonic)
+        zone.follow(policy)
+        zone.memory.documents = documents
+        try:
+            results = await _results(policy, zone)
+        finally:
+            await zone.close()
+    return {
+        "zone": entry.name,
+        "scratch": "",
+        "left_over": 0,
+        "passed": all(result in ("holds", "skipped") for _, result, _ in results),
+        "results": [
+            {"assumption": what, "result": result, "seconds": None, "detail": without_name(said, entry.name)}
+            for what, result, said in results
+        ],
+    }
+
+
+async def _results(policy: Policy, zone: SwitchZone) -> list[tuple[str, str, str]]:
+    """Each assumption with its result and detail."""
+    state = await zone.read(zone_names(policy.applications, zone.name)[0], ())
+    members, ways = sum(len(one.values) for one in state.record_sets), await zone.spare_ways()
+    problems = "; ".join(
+        one.sentence for one in name_problems(policy, state, private=True) if not one.warning
+    )
+    return [
+        ("the members are listed", "holds", counted(members, "member")),
+        ("each name can be steered", "fails" if problems else "holds", problems),
+        *((f"endpoint {way} answers", "fails" if why else "holds", why) for way, why in ways.items()),
+        ("a write is accepted", *await _write(zone, [one.name for one in state.record_sets])),
+        ("a member goes off and on", "skipped", UNTRIED),
+    ]
+
+
+async def _write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]:
+    try:
+        touched = sum([await zone.touch(name) for name in names])
+    except (LocalFault, Rejected, NotFound) as error:
+        return "fails", str(error)
+    except TargetError as error:
+        return "unknown", str(error)
+    if not touched:
+        return (
+            "unknown",
+            "no member of a cluster is steered here yet: `failover dns discover` prints the line",
+        )
+    return "holds", f"wrote {zone.vendor.touched}; no member changed"

@@ -1,0 +1,250 @@
+"""Reads DNS zones and their name servers for `dns status` and `dns verify`, and compares them with what runs wrote."""
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.name_checks import name_problems
+from failover.controller.state.observed import zone_names
+from failover.controller.state.quotas import quota_row
+from failover.controller.watches.drift import drifted
+from failover.dnszones import open_zones
+from failover.dnszones.readback.delegation import Delegation, servers_of
+from failover.dnszones.switches.memory import Documents
+from failover.dnszones.switches.zone import SwitchZone
+from failover.model.codec import to_plain
+from failover.model.errors import TargetError, UsageError
+from failover.model.ids import ZoneName
+from failover.model.journal import Run
+from failover.model.policy import Policy
+from failover.model.ports import DNSZone
+from failover.model.records import RecordSet, ZoneState, label_of
+from failover.model.zones import Zone
+
+Drift = dict[ZoneName, tuple[str, ...]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Decided:
+    """Every run in the journal. `unknown`: why the journal could not be read, "" if it was; drift is then unknown, not absent."""
+
+    runs: tuple[Run, ...] = ()
+    unknown: str = ""
+
+
+async def zone_status(
+    policy: Policy, zones: Sequence[str], read_runs: Callable[[], Decided], documents: Documents
+) -> list[dict[str, Any]]:
+    """One row for each zone."""
+    decided = read_runs()
+    found = await _each(policy, chosen_zones(policy, zones), _status, documents)
+    differing, drift = _differences(policy, found), drift_since(policy, _states(found), decided, read_runs)
+    for row in found:
+        row.pop("state")
+        row |= {
+            "differs": differing.get(row["zone"], []),
+            "drift": list(drift.get(row["zone"], ())),
+            "drift_unknown": decided.unknown,
+        }
+    return found
+
+
+async def zone_verification(
+    policy: Policy, zones: Sequence[str], read_runs: Callable[[], Decided], documents: Documents
+) -> list[dict[str, Any]]:
+    """One row for each zone, with the answers of its servers."""
+    decided = read_runs()
+    found = await _each(policy, chosen_zones(policy, zones), _verify, documents)
+    drift, lags = drift_since(policy, _states(found), decided, read_runs), lags_of(decided.runs)
+    for row in found:
+        row.pop("state")
+        row |= {"drift": list(drift.get(row["zone"], ())), "drift_unknown": decided.unknown}
+        for item in (*row["servers"], *row["resolvers"]):
+            item["lag_s"] = lags.get((row["zone"], item["server"]))
+    return found
+
+
+def _states(found: Sequence[dict[str, Any]]) -> dict[ZoneName, ZoneState]:
+    return {ZoneName(row["zone"]): row["state"] for row in found if row["state"] is not None}
+
+
+async def _status(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
+    names, applications = zone_names(policy.applications, entry.name)
+    problems = list(await zone.check(names))
+    state: ZoneState | None = None
+    try:
+        state = await zone.read(names, applications)
+    except TargetError as error:
+        if not any(not item.warning for item in problems):
+            problems = [*problems, *await zone.check(names)]
+        said = f"could not be read: {error}"
+        return _row(entry, zone, problems, state, applications) | {"unread": said}
+    problems += name_problems(policy, state, private=zone.private)
+    return _row(entry, zone, problems, state, applications) | {"quotas": await _quotas(zone)}
+
+
+async def _quotas(zone: DNSZone) -> list[dict[str, Any]] | None:
+    """The provider's quotas with their use; empty if it reports none. None if it does not answer: `zone.check` has reported that."""
+    try:
+        return [quota_row(item) for item in await zone.quotas()]
+    except TargetError:
+        return None
+
+
+def _row(
+    entry: Zone, zone: DNSZone, problems: Sequence[Any], state: ZoneState | None, applications: Sequence[str]
+) -> dict[str, Any]:
+    able = zone.capabilities
+    can = ["weights"] if able.weights else ["shares by subset"]
+    can += ["health checks"] if able.health_checked and entry.prepare else []
+    return {
+        "zone": str(entry.name),
+        "provider": entry.provider,
+        "apex": entry.apex,
+        "can": "members on or off, best-effort fence"
+        if able.switch
+        else ", ".join([*can, f"{able.atomic_names} names at once"]),
+        "applications": len(applications),
+        "names": [to_plain(item) for item in state.record_sets] if state else [],
+        "fences": [item.text for item in state.fences] if state else [],
+        "switched": _switched(state) if state and able.switch else [],
+        "resting_unknown": zone.memory.unknown if isinstance(zone, SwitchZone) else "",
+        "problems": [to_plain(item) for item in problems],
+        "credentials_expire": entry.credentials_expire or None,
+        "quotas": None if able.http_api else [],
+        "state": state,
+        "unread": "",
+    }
+
+
+def _switched(state: ZoneState) -> list[str]:
+    """A sentence for each member of a switch that failover has switched."""
+    return [
+        f"{held.name}: failover has switched {one.value} {'off' if one.weight else 'on'}"
+        + (", and somebody has switched it back" if one.overwritten else "")
+        for held in state.record_sets
+        for one in held.resting
+    ]
+
+
+def _differences(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, list[str]]:
+    """By zone, a sentence for each name whose values differ from those at another provider of the same domain."""
+    states = _states(found)
+    differing: dict[str, list[str]] = {}
+    for application in policy.applications:
+        for name in application.dns:
+            state = states.get(name.zone)
+            held = state.find(name.name, name.record_type) if state else None
+            for other in application.dns:
+                if (other.name, other.record_type) != (
+                    name.name,
+                    name.record_type,
+                ) or other.zone <= name.zone:
+                    continue
+                if other.zone not in states or state is None:
+                    continue
+                theirs = states[other.zone].find(other.name, other.record_type)
+                if _answers(theirs) != _answers(held):
+                    sentence = (
+                        f"{name.label} holds {_answers(held)}, and {_answers(theirs)} at {other.zone}; "
+                        f"`failover dns plan {name.zone}` and `failover dns plan {other.zone}` say which is as decided"
+                    )
+                    differing.setdefault(name.zone, []).append(sentence)
+    return differing
+
+
+def _answers(held: RecordSet | None) -> str:
+    return ", ".join(held.answered) if held is not None else "nothing"
+
+
+async def _verify(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
+    names, applications = zone_names(policy.applications, entry.name)
+    row: dict[str, Any] = {
+        "zone": str(entry.name),
+        "servers": [],
+        "resolvers": [],
+        "sentences": [],
+        "serial": None,
+        "state": None,
+    }
+    try:
+        state = await zone.read(names, applications)
+        servers = await zone.verify(state.record_sets)
+    except TargetError as error:
+        return row | {
+            "sentences": [f"could not be read, so the primary's records are unknown: {error}"],
+            "effective": False,
+        }
+    missing = [
+        f"{label_of(name, kind)} does not exist"
+        for name, kind in names
+        if (name, kind) not in {i.key for i in state.record_sets}
+    ]
+    resolvers = await zone.ask_resolvers(state.record_sets)
+    delegation = Delegation() if zone.private else await servers_of(entry)
+    missing += [one.sentence for one in await zone.fallbacks(state.record_sets) if not one.unknown]
+    answered = [item for item in servers if item.answered]
+    return row | {
+        "state": state,
+        "serial": state.serial or None,
+        "servers": [to_plain(item) for item in servers],
+        "resolvers": [to_plain(item) for item in resolvers],
+        "sentences": [*missing, *delegation.problems],
+        "effective": bool(answered) and all(item.matches for item in answered),
+    }
+
+
+def chosen_zones(policy: Policy, zones: Sequence[str]) -> list[Zone]:
+    """Raises UsageError for a zone that there is not."""
+    known = {str(zone.name): zone for zone in policy.zones}
+    for name in zones:
+        if name not in known:
+            raise UsageError(f"there is no zone {name!r}; there are {', '.join(known) or 'none'}")
+    return [known[name] for name in zones] or list(known.values())
+
+
+async def _each(
+    policy: Policy, entries: Sequence[Zone], ask: Any, documents: Documents
+) -> list[dict[str, Any]]:
+    """Ask every zone at once, and close them. One that hangs holds up no other for longer than its timeouts."""
+    opened = open_zones(policy, SystemClock(), documents=documents)
+    try:
+        return list(await asyncio.gather(*(ask(policy, entry, opened[entry.name]) for entry in entries)))
+    finally:
+        await asyncio.gather(*(zone.close() for zone in opened.values()))
+
+
+def lags_of(runs: Iterable[Run]) -> dict[tuple[ZoneName, str], float]:
+    """By zone and server: how many seconds after a change was acknowledged the server first served it, in the last run that checked."""
+    found: dict[tuple[ZoneName, str], float] = {}
+    seen = (
+        verification
+        for run in runs
+        for progress in run.steps.values()
+        if (verification := progress.verification) is not None
+    )
+    for verification in sorted(seen, key=lambda item: item.checked_at):
+        for answer in verification.servers:
+            if answer.lag_s is not None:
+                found[verification.zone, answer.server] = answer.lag_s
+    return found
+
+
+def drift_since(
+    policy: Policy, zones: Mapping[ZoneName, ZoneState], decided: Decided, again: Callable[[], Decided]
+) -> Drift:
+    """By zone, the records that differ from the runs' changes or from the policy's TTLs. `decided`: read before the zones were.
+
+    Each difference is compared again with the current journal: a run that ended meanwhile may explain it.
+    """
+    found = drifted(policy, decided.runs, zones)
+    if not found or decided.unknown:
+        return found
+    now = drifted(policy, again().runs, zones)
+    both = {
+        zone: tuple(sentence for sentence in sentences if sentence in now.get(zone, ()))
+        for zone, sentences in found.items()
+    }
+    return {zone: sentences for zone, sentences in both.items() if sentences}

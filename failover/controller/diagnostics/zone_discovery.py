@@ -1,0 +1,327 @@
+"""`dns discover`: finds the names of a zone that lead to the fleet, and judges each as a run would. It changes nothing."""
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.switch_checks import discover_switch
+from failover.controller.diagnostics.zone_checks import chosen_zones
+from failover.controller.state.observed import zone_names
+from failover.dnszones import open_zone
+from failover.dnszones.adapter import ZoneAdapter
+from failover.dnszones.http.listing import Listed, ListedNames, obstacles_of, routing_records, with_names_of
+from failover.dnszones.http.provider_records import ProviderRecords
+from failover.dnszones.http.zone import ProviderZone
+from failover.dnszones.neighbours import delegation_of, owner_sentences
+from failover.dnszones.steering.members import Steering, clusters_by_identifier, endpoints_of
+from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord, endpoint_key
+from failover.dnszones.switches.memory import Documents, no_documents
+from failover.dnszones.switches.zone import SwitchZone
+from failover.model.dns_names import absolute_name
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.members import Routing
+from failover.model.owned_names import why_unwritable
+from failover.model.policy import Application, OnShortage, Policy
+from failover.model.records import CAPABILITIES, SWITCHES, TTL_MAX_S, WIRE_TYPES, RecordSet, RecordType
+from failover.model.scratch_names import is_scratch
+from failover.model.text import some
+from failover.model.zones import DNSName, Publish, Zone
+
+Row = dict[str, Any]
+
+IGNORED: dict[tuple[str, Routing | RecordType | None], tuple[str, str]] = {
+    ("route53", None): ("aws_route53_record", "records"),
+    ("route53", Routing.WEIGHTED): ("aws_route53_record", "weighted_routing_policy"),
+    ("route53", Routing.LATENCY): ("aws_route53_record", "health_check_id"),
+    ("route53", Routing.FAILOVER): ("aws_route53_record", "health_check_id"),
+    ("clouddns", None): ("google_dns_record_set", "rrdatas"),
+    ("clouddns", Routing.WEIGHTED): ("google_dns_record_set", "routing_policy"),
+    ("cloudflare", None): ("cloudflare_dns_record", "content"),
+    ("azure", RecordType.A): ("azurerm_dns_a_record", "records"),
+    ("azure", RecordType.AAAA): ("azurerm_dns_aaaa_record", "records"),
+    ("azure", RecordType.CNAME): ("azurerm_dns_cname_record", "record"),
+}
+"""Terraform's resource, and the attribute that a run changes: by routing, or by type where each has a resource."""
+CREATE_ONLY = "externalDns: create-only"
+
+
+def with_only(policy: Policy, names: Sequence[DNSName]) -> Policy:
+    """The policy as if one application published these names, and none any other."""
+    application = Application(name=ApplicationName("-"), on_shortage=OnShortage.HOLD, dns=tuple(names))
+    return replace(policy, applications=(application,))
+
+
+async def discover(policy: Policy, zone: str, documents: Documents = no_documents) -> Row:
+    """`names`: those of the policy, and those that lead to the fleet or have members. `others`: the rest.
+
+    Raises UsageError, TargetError.
+    """
+    (entry,) = chosen_zones(policy, [zone])
+    opened = open_zone(entry, mono=lambda: SystemClock().now().mono)
+    opened.follow(policy)
+    try:
+        if isinstance(opened, SwitchZone):
+            opened.memory.documents = documents
+            return await discover_switch(policy, opened)
+        if isinstance(opened, ProviderZone):
+            listed, notes = await opened.list_all(), list[str]()
+            checks = await opened.checks_of([one for item in listed.values() for one in item.routed])
+        else:
+            (listed, notes), checks = await _of_the_policy(policy, opened), HealthCheckIds()
+    finally:
+        await opened.close()
+    names, others = await asyncio.to_thread(lambda: _Survey(policy, entry, listed, checks).rows())
+    return {"zone": zone, "provider": entry.provider, "names": names, "others": others, "notes": notes}
+
+
+async def _of_the_policy(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, list[str]]:
+    """The policy's names at a server that cannot list its zone, and the findings around them."""
+    names, _ = zone_names(policy.applications, zone.name)
+    listed = {}
+    for held in (await zone.read(names, ())).record_sets:
+        kind = held.record_type.value
+        routed = (RoutingRecord(record_type=kind, identifier="", targets=held.values, ttl=held.ttl),)
+        listed[held.key] = ProviderRecords(
+            name=held.name, kind=kind, ttl=held.ttl, values=held.values, routed=routed
+        )
+    unlisted = (
+        "an RFC 2136 zone cannot be listed and has no routing records, so this shows only the names of the policy. "
+        f"Write any other as {{name: NAME, zone: {zone.name}, type: A}}"
+    )
+    return listed, [unlisted, *(one.sentence for one in await zone.check(names) if not one.warning)]
+
+
+class _Survey:
+    """One listing of a zone."""
+
+    def __init__(self, policy: Policy, entry: Zone, listed: Listed, checks: HealthCheckIds) -> None:
+        self._policy, self._entry, self._listed, self._checks = policy, entry, listed, checks
+        self._apex, self._endpoints = absolute_name(entry.apex), with_names_of(listed, endpoints_of(policy))
+        self._values = {key: item.values for key, item in listed.items()}
+        self._written = [
+            (one, item.name) for item in policy.applications for one in item.dns if one.zone == entry.name
+        ]
+        existing = {name for name, kind in listed if kind in WIRE_TYPES and not is_scratch(name, self._apex)}
+        self._marks = owner_sentences(existing, self._values, ())
+        servers = {
+            endpoint_key(value) for key, values in self._values.items() if key[1] == "NS" for value in values
+        }
+        targets = {
+            endpoint_key(target)
+            for item in listed.values()
+            for one in item.routed
+            if one.identifier
+            for target in one.targets
+        }
+        own = {*servers, *endpoints_of(policy), *targets.intersection(self._endpoints)}
+        self._existing = sorted(name for name in existing if endpoint_key(name) not in own)
+        self._proposed = [one for name in self._existing for one in self._proposals(name)]
+        self._obstacles = {
+            written: obstacles_of(
+                {(one.name, one.record_type.value): one for one in names}, listed, self._apex
+            )
+            for written, names in ((True, [one for one, _ in self._written]), (False, self._proposed))
+        }
+
+    def rows(self) -> tuple[list[Row], list[str]]:
+        """A name of the policy that cannot be changed also gets the line that would work in its place."""
+        written = [(one, self._row(one, application)) for one, application in self._written]
+        rows = [row for _, row in written]
+        for one in self._proposed:
+            found = self._row(one, "")
+            own = next(
+                (row for other, row in written if other.name == one.name and _overlap(one, other)), None
+            )
+            if own is None or own["policy"]:
+                rows.append(found)
+            elif own["reason"] and found["policy"]:
+                own |= {key: found[key] for key in ("members", "policy", "terraform", "next")}
+        delegated = {name for name, kind in self._listed if kind == "NS" and name != self._apex}
+        others = {*self._existing, *delegated} - {row["name"] for row in rows}
+        return sorted(rows, key=lambda row: row["name"]), sorted(others)
+
+    def _clusters(self, records: Sequence[RoutingRecord]) -> tuple[ClusterName, ...]:
+        found = clusters_by_identifier(records, Steering(zone=self._entry.name, endpoints=self._endpoints))
+        return tuple(sorted({ClusterName(one) for clusters in found.values() for one in clusters}))
+
+    def _proposals(self, name: str) -> Iterator[DNSName]:
+        """A steered name for routing records, and a plain one for each type that leads to a cluster."""
+        records = routing_records(name, self._listed)
+        proposal = DNSName(
+            name=name,
+            zone=self._entry.name,
+            record_type=RecordType.STEERED,
+            ttl=records[0].ttl,
+            clusters=self._clusters(records),
+            create_only=CREATE_ONLY in self._marks.get(name, ""),
+        )
+        if any(one.routing or one.other or (one.alias and proposal.clusters) for one in records):
+            yield proposal
+            return
+        for one in (one for one in records if self._clusters([one])):
+            kind = RecordType(one.record_type)
+            publish = Publish.FIRST if kind is RecordType.CNAME else Publish.ALL
+            yield replace(
+                proposal,
+                record_type=kind,
+                ttl=self._allowed(one.ttl),
+                publish=publish,
+                clusters=self._clusters([one]),
+            )
+
+    def _allowed(self, ttl: int) -> int:
+        """The nearest TTL that a policy may have."""
+        return min(max(ttl, CAPABILITIES[self._entry.provider].minimum_ttl), TTL_MAX_S)
+
+    def _judge(self, name: DNSName, checks: HealthCheckIds, *, written: bool) -> tuple[RecordSet | None, str]:
+        """The record set as a run reads it, and why no run can change it."""
+        listing = ListedNames.of(with_only(self._policy, [name]), name.zone).through(self._listed)
+        obstacle = self._obstacles[written].get(name.name, "")
+        held = listing.record_set((name.name, name.record_type.value), self._listed, checks, obstacle)
+        cname = self._listed.get((name.name, RecordType.CNAME.value))
+        why = why_unwritable(name, held, cname.record_set() if cname else None)
+        if not name.steered:
+            marked = "" if name.create_only else self._marks.get(name.name, "")
+            why = why or marked or delegation_of(name.name, self._values, self._apex)
+        if name.name == self._apex and name.record_type is RecordType.CNAME:
+            why = why or "a CNAME at the apex is not published: put A or AAAA records in its place"
+        return held, why
+
+    def _row(self, name: DNSName, application: str) -> Row:
+        """`application`: the one that has this name; "" for a proposal."""
+        held, why = self._judge(name, self._checks, written=bool(application))
+        steps = []
+        prepared = replace(self._checks, off="prepared")
+        if why and not self._checks.unknown and not self._judge(name, prepared, written=bool(application))[1]:
+            steps.append(
+                f"{'' if application else 'with this line in the policy, '}`failover dns prepare {name.zone}` "
+                "creates the health check that switches its members off"
+            )
+            why = ""
+        records = [
+            one
+            for one in routing_records(name.name, self._listed)
+            if name.steered or one.record_type == name.record_type
+        ]
+        members = self._members(records, held if name.steered else None)
+        clusters = {one["cluster"] for one in members if one["cluster"]}
+        if application and not why and held is not None and not clusters:
+            why = (
+                f"{name.label} leads to {some(held.values)} and to no cluster: correct the clusters' endpoints, "
+                "or take the name out of the policy if a global load balancer moves its clients"
+            )
+        if not why:
+            steps += self._steps(name, held, application)
+        routing = records[0].routing if records else None
+        hint = IGNORED.get((self._entry.provider, routing)) or IGNORED.get(
+            (self._entry.provider, name.record_type)
+        )
+        resource, attribute = hint if hint and not why else ("", "")
+        return {
+            "name": name.name,
+            "type": name.record_type.value,
+            "application": application,
+            "routing": _routing(records),
+            "members": members,
+            "policy": None if why or application else self._line(name),
+            "reason": why,
+            "next": steps,
+            "terraform": {"resource": resource, "line": f"lifecycle {{ ignore_changes = [{attribute}] }}"}
+            if resource
+            else None,
+        }
+
+    def _steps(self, name: DNSName, held: RecordSet | None, application: str) -> Iterator[str]:
+        """What a person has to do besides writing the line."""
+        if held is None:
+            yield f"it has no records yet: `failover sync {application}` creates them"
+        elif not name.steered and held.ttl != name.ttl:
+            keep = f": write `ttl: {held.ttl}s` to keep it" if held.ttl == self._allowed(held.ttl) else ""
+            yield f"its TTL is {held.ttl} s, and a change writes the policy's {name.ttl} s{keep}"
+        if application:
+            return
+        if name.create_only:
+            yield (
+                "external-dns has marked it, and would undo a failover within a minute. Run that with `--policy=create-only`, as "
+                f"`{CREATE_ONLY}` says; or exclude the name there, delete its TXT marks and leave that field out"
+            )
+        if not name.clusters:
+            yield "no member leads to a cluster's endpoint. If they are an application's own load balancers, name each in the line"
+        elif len(name.clusters) == 1:
+            more = (
+                "give another cluster a member"
+                if name.steered
+                else "add the clusters that may take over to `clusters`"
+            )
+            yield f"it leads to {name.clusters[0]} alone, so its clients have nowhere to go: {more}"
+        if not name.steered and not self._entry.adopt:
+            yield f"with this line in the policy, `failover dns adopt {name.zone}` lets runs change it"
+
+    def _members(self, records: Sequence[RoutingRecord], held: RecordSet | None) -> list[Row]:
+        """`share`: of the clients; None where it depends on who asks."""
+        if held is None or not any(one.identifier for one in records):
+            targets = [target for one in records for target in one.targets]
+            clusters = (", ".join(self._endpoints.get(endpoint_key(target), ())) for target in targets)
+            return [_member(cluster, "", [target]) for cluster, target in zip(clusters, targets, strict=True)]
+        shares = held.shares() if held.routing in (Routing.WEIGHTED, Routing.FAILOVER) else None
+        return [
+            _member(
+                "" if one.foreign else one.value,
+                one.records[0].identifier,
+                [t for r in one.records for t in r.targets],
+            )
+            | {"weight": held.weight_of(one.value) if held.routing is Routing.WEIGHTED else None}
+            | {"share": None if shares is None else float(shares.get(one.value, 0))}
+            | {"role": _role(held, one.value, one.records[0].region)}
+            for one in held.members
+        ]
+
+    def _line(self, name: DNSName) -> Row:
+        """The entry of an Application's `dns`."""
+        zones = [
+            str(one.name)
+            for one in self._policy.zones
+            if one.apex == self._entry.apex and one.provider not in SWITCHES
+        ]
+        line: Row = {"name": name.name.rstrip("."), **({"zones": zones} if zones[1:] else {"zone": zones[0]})}
+        if name.steered:
+            line["steer"] = True if name.clusters else {"CLUSTER": "SET-IDENTIFIER"}
+        else:
+            line |= {"type": name.record_type.value, "ttl": f"{name.ttl}s"}
+            line |= {"publish": "first"} if name.publish is Publish.FIRST else {}
+        if 0 < len(name.clusters) < len(self._policy.fleet.clusters):
+            line["clusters"] = [str(one) for one in name.clusters]
+        return line | ({"externalDns": "create-only"} if name.create_only else {})
+
+
+def _overlap(one: DNSName, other: DNSName) -> bool:
+    """Of two entries with one name, only A and AAAA can stand side by side."""
+    return {one.record_type, other.record_type} != {RecordType.A, RecordType.AAAA}
+
+
+def _member(cluster: str, identifier: str, targets: Sequence[str]) -> Row:
+    row = {"cluster": str(cluster), "identifier": identifier, "targets": list(dict.fromkeys(targets))}
+    return row | {"weight": None, "share": None, "role": ""}
+
+
+def _role(held: RecordSet, value: str, region: str) -> str:
+    if held.weight_of(value) != held.resting_weight(value):
+        return (
+            f"switched; rests at {held.resting_weight(value):g}"
+            if held.routing is Routing.WEIGHTED
+            else "switched off"
+        )
+    if held.routing is Routing.FAILOVER:
+        return "secondary" if held.is_standby(value) else "primary"
+    return "standby" if held.is_standby(value) else region
+
+
+def _routing(records: Sequence[RoutingRecord]) -> str:
+    """As `weighted A and AAAA aliases`."""
+    if not records:
+        return "no records"
+    first, kinds = records[0], " and ".join(sorted({one.record_type for one in records}))
+    what = f"{kinds} {'aliases' if first.alias else 'records'}"
+    return f"{what}, {first.other.partition(',')[0]}" if first.other else f"{first.routing or 'plain'} {what}"

@@ -1,0 +1,51 @@
+"""Finds and creates the Route 53 health checks of `dns prepare`. It changes no record."""
+
+from collections.abc import Collection
+from typing import Any
+
+from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.zone_checks import chosen_zones
+from failover.dnszones.route53.health_checks import checked_clusters
+from failover.dnszones.route53.zone import Route53Zone
+from failover.model.errors import UsageError
+from failover.model.policy import Policy
+from failover.model.records import CAPABILITIES
+
+
+async def prepare_zone(policy: Policy, zone: str, create: Collection[str] | None = None) -> dict[str, Any]:
+    """The checks that a zone needs; `id` is "" for one that is missing. `create`: those that a person has confirmed.
+
+    `applications`: those whose weighted records get the checks of addresses. `nothing`: why no check is needed.
+    Raises UsageError, TargetError.
+    """
+    (entry,) = chosen_zones(policy, [zone])
+    answer = {"zone": zone, "checks": [], "applications": [], "nothing": ""}
+    if not CAPABILITIES[entry.provider].health_checked:
+        return answer | {"nothing": f"it is at {entry.provider}, and only Route 53 needs health checks"}
+    clusters = checked_clusters(policy, entry.name) if entry.prepare else ()
+    opened = Route53Zone(entry, mono=lambda: SystemClock().now().mono)
+    opened.follow(policy)
+    try:
+        found = await opened.find_checks(clusters)
+        missing = [purpose for purpose, number in found if not number] if create is not None else []
+        if unconfirmed := [purpose for purpose in missing if purpose not in (create or ())]:
+            raise UsageError(
+                f"no check was created: one for {unconfirmed[0]} is missing as well by now; ask again"
+            )
+        if missing:
+            found = await opened.prepare(clusters, found)
+    finally:
+        await opened.close()
+    weighted = "no name there says `weights: true`" if entry.prepare else "it does not say `prepare: true`"
+    nothing = f"no steered name of the policy has latency or failover records there, and {weighted}"
+    return answer | {
+        "checks": [
+            {"for": purpose, "id": number, "created": purpose in missing} for purpose, number in found
+        ],
+        "applications": [
+            str(one.name)
+            for one in policy.applications
+            if clusters and any(name.zone == zone and name.weighted for name in one.dns)
+        ],
+        "nothing": "" if found else nothing,
+    }

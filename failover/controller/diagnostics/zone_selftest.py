@@ -1,0 +1,354 @@
+"""`dns selftest`: tries each assumption of a zone's adapter at its provider, on scratch names. Unknown never counts as passed."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from enum import StrEnum
+from functools import partial
+from typing import Any
+
+from failover.controller.diagnostics.scratch_zone import ADDRESSES, Displaced, ScratchZone
+from failover.controller.diagnostics.switch_checks import selftest_switch
+from failover.controller.diagnostics.zone_checks import chosen_zones
+from failover.dnszones.http.rereading import RereadingZone
+from failover.dnszones.http.zone import ProviderZone
+from failover.dnszones.steering.routing_records import RoutingRecord
+from failover.dnszones.switches.memory import Documents, no_documents
+from failover.model.errors import (
+    Conflict,
+    FencedOff,
+    LocalFault,
+    Rejected,
+    TargetError,
+    Throttled,
+    Unavailable,
+)
+from failover.model.ids import Epoch, ZoneName
+from failover.model.members import Routing
+from failover.model.policy import Policy
+from failover.model.ports import DNSZone
+from failover.model.records import CAPABILITIES, FenceRecord, RecordSet
+from failover.model.scratch_names import scratch_root
+from failover.model.text import counted, without_name
+from failover.planner.records.switching import with_weights
+
+PATIENCE_S = 210.0
+"""For one change to be served: as long as a run waits."""
+PAUSE_SHARE, PAUSE_MIN_S, PAUSE_MAX_S = 0.1, 0.05, 2.0
+ROUNDS = 5
+"""Of questions in which a member that is off must not show. One round may miss it by chance."""
+
+CREATED = "new records are served"
+STALE_CHANGE = "a stale change is refused as a whole"
+STALE_FENCE = "a stale fence is refused"
+REMOVED = "the scratch records are removed"
+BY_ADDRESS = ("an address goes out", "the address comes back")
+BY_WEIGHT = ("a member goes off by weight 0", "its weight brings it back")
+BY_CHECK = ("a member goes off by the failing check", "without that check it comes back")
+
+
+class SelftestResult(StrEnum):
+    """`UNKNOWN`: it could not be seen. `SKIPPED`: nothing in the policy relies on it, or only a drill can try it."""
+
+    HOLDS = "holds"
+    FAILS = "fails"
+    UNKNOWN = "unknown"
+    SKIPPED = "skipped"
+
+
+SelftestAnswer = tuple[SelftestResult, str]
+Tell = Callable[[str], None]
+
+
+async def selftest(
+    policy: Policy,
+    zone: str,
+    *,
+    tell: Tell = lambda _: None,
+    patience_s: float = PATIENCE_S,
+    acting: Mapping[ZoneName, DNSZone] | None = None,
+    documents: Documents = no_documents,
+) -> dict[str, Any]:
+    """A row for each assumption. Removes its records, also when it is cancelled. `tell`: gets a line for each step.
+
+    A switch is tried through a controller's `acting` adapter, or else with the store's `documents`.
+    Raises UsageError for an unknown zone, and TargetError if the zone cannot be read or cleared at the beginning.
+    """
+    (entry,) = chosen_zones(policy, [zone])
+    if CAPABILITIES[entry.provider].switch:
+        return await selftest_switch(policy, entry, (acting or {}).get(entry.name), documents)
+    scratch = ScratchZone(policy, entry)
+    try:
+        left = await scratch.remove(of_others=True)
+        test = _Selftest(scratch, tell, patience_s)
+        try:
+            await test.run(policy)
+        finally:
+            await _to_its_end(test.remove())
+    finally:
+        await scratch.close()
+    return {
+        "zone": zone,
+        "scratch": scratch_root(entry.apex),
+        "left_over": left,
+        "passed": all(
+            row["result"] in (SelftestResult.HOLDS, SelftestResult.SKIPPED) for row in test.rows.values()
+        ),
+        "results": list(test.rows.values()),
+    }
+
+
+async def _to_its_end(work: Awaitable[None]) -> None:
+    """A first Ctrl-C waits for this work."""
+    task = asyncio.ensure_future(work)
+    try:
+        await asyncio.shield(task)
+    finally:
+        await task
+
+
+class _Selftest:
+    def __init__(self, scratch: ScratchZone, tell: Tell, patience_s: float) -> None:
+        self._scratch, self._zone, self._tell, self._patience_s = scratch, scratch.zone, tell, patience_s
+        able = self._zone.capabilities
+        self._switched = {scratch.members: BY_WEIGHT if able.steers else BY_ADDRESS}
+        self._victims: dict[str, str] = {}
+        """By name, the member that was answered at first: that one goes off."""
+        self._created = False
+        self.rows: dict[str, dict[str, Any]] = {}
+        by_check = BY_CHECK if able.health_checked else ()
+        for one in (CREATED, *self._switched[scratch.members], *by_check, STALE_CHANGE, STALE_FENCE, REMOVED):
+            self._note(one, (SelftestResult.UNKNOWN, "not tried, because an earlier step did not hold"))
+
+    async def run(self, policy: Policy) -> None:
+        if BY_CHECK[0] in self.rows:
+            await self._find_failing_check(policy)
+        self._tell("creating the scratch records")
+        if await self._try(CREATED, self._create):
+            for on in (False, True):
+                self._tell(f"switching {'on' if on else 'off'}")
+                await self._switch(on=on)
+        if not self._created:
+            return
+        self._tell("sending a stale change")
+        await self._try(STALE_CHANGE, self._stale_change)
+        self._tell("sending a stale fence")
+        await self._try(STALE_FENCE, self._stale_fence)
+
+    async def remove(self) -> None:
+        self._tell("removing the scratch records")
+        began, entry = self._scratch.mono(), self._scratch.entry
+        try:
+            verdict = (
+                SelftestResult.HOLDS,
+                f"{counted(await self._scratch.remove(of_others=False), 'record set')} deleted",
+            )
+        except Displaced as error:
+            verdict = SelftestResult.UNKNOWN, str(error)
+        except TargetError as error:
+            verdict = (
+                SelftestResult.UNKNOWN,
+                f"{error}. The next selftest removes what is left below {scratch_root(entry.apex)}",
+            )
+        self._note(REMOVED, verdict, began)
+        self._tell(verdict[1])
+
+    def _note(self, assumption: str, verdict: SelftestAnswer, began: float | None = None) -> None:
+        self.rows[assumption] = {
+            "assumption": assumption,
+            "result": verdict[0].value,
+            "seconds": None if began is None else round(self._scratch.mono() - began, 2),
+            "detail": without_name(verdict[1], self._zone.name),
+        }
+
+    async def _try(self, assumption: str, attempt: Callable[[], Awaitable[SelftestAnswer]]) -> bool:
+        """Whether it holds. A verdict counts only if the scratch records are still ours afterwards."""
+        began = self._scratch.mono()
+        try:
+            self._note(assumption, await attempt(), began)
+            if self._created:
+                await self._scratch.read([], self._scratch.other)
+        except TargetError as error:
+            self._note(assumption, (SelftestResult.UNKNOWN, await self._displaced() or str(error)))
+        return bool(self.rows[assumption]["result"] == SelftestResult.HOLDS)
+
+    async def _displaced(self) -> str:
+        with suppress(TargetError):
+            try:
+                await self._scratch.read([], self._scratch.other)
+            except Displaced as error:
+                return str(error)
+        return ""
+
+    async def _find_failing_check(self, policy: Policy) -> None:
+        """Without the check, its rows are skipped, unless a name of the policy needs it."""
+        assert isinstance(self._zone, ProviderZone)
+        member = RoutingRecord(record_type="A", identifier="", targets=(), ttl=1, routing=Routing.LATENCY)
+        checks = await self._zone.checks_of([member])
+        if checks.off:
+            self._switched[self._scratch.latency] = BY_CHECK
+            return
+        names = (one for item in policy.applications for one in item.dns if one.zone == self._zone.name)
+        held = await self._zone.read([(one.name, one.record_type.value) for one in names if one.steered], ())
+        verdict = SelftestResult.SKIPPED, "no name of the policy has latency or failover members"
+        if any(one.routing in (Routing.LATENCY, Routing.FAILOVER) for one in held.record_sets):
+            missing = f"there is no such check yet: `failover dns prepare {self._zone.name}` creates it"
+            verdict = SelftestResult.UNKNOWN, checks.unknown or missing
+        for one in BY_CHECK:
+            self._note(one, verdict)
+
+    # -- as the name servers see it ------------------------------------------------------------------------------------
+
+    async def _create(self) -> SelftestAnswer:
+        made = [self._scratch.plain, *self._switched]
+        try:
+            await self._scratch.change([(None, one) for one in made], None)
+        except (LocalFault, Rejected) as error:
+            return SelftestResult.FAILS, str(error)
+        self._created = True
+        held, _ = await self._scratch.read(made)
+        return await self._wait_for(held)
+
+    async def _switch(self, *, on: bool) -> None:
+        """All names change at once, and each is watched by itself."""
+        sending = asyncio.ensure_future(self._send_switch(on=on))
+
+        async def watch(name: str) -> SelftestAnswer:
+            return await self._wait_for([(await asyncio.shield(sending))[name]])
+
+        watched = [
+            self._try(rows[on], partial(watch, one.name))
+            for one, rows in self._switched.items()
+            if not on or self.rows[rows[0]]["result"] == SelftestResult.HOLDS
+        ]
+        try:
+            await asyncio.gather(*watched)
+            with suppress(TargetError):
+                await sending
+        finally:
+            sending.cancel()
+
+    async def _send_switch(self, *, on: bool) -> dict[str, RecordSet]:
+        held, fence = await self._scratch.read(list(self._switched))
+        moves = [(one, _switched(one, self._victims.get(one.name, ADDRESSES[0]), on=on)) for one in held]
+        await self._scratch.change(moves, fence)
+        return {after.name: after for _, after in moves}
+
+    async def _wait_for(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
+        began = self._scratch.mono()
+        while True:
+            verdict = await self._look(wanted)
+            waited_s = self._scratch.mono() - began
+            if verdict[0] is SelftestResult.HOLDS or not self._servers():
+                return verdict
+            if waited_s >= self._patience_s:
+                return verdict[0], f"after {waited_s:.0f} s: {verdict[1]}"
+            await asyncio.sleep(min(max(waited_s * PAUSE_SHARE, PAUSE_MIN_S), PAUSE_MAX_S))
+            with suppress(Throttled, Unavailable):
+                await self._scratch.read([], self._scratch.other)
+
+    def _servers(self) -> int:
+        entry = self._scratch.entry
+        return len(entry.resolvers if self._zone.private else entry.authoritative)
+
+    async def _look(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
+        """Resolvers are asked only once the API has the change: they would keep the answer that a name does not exist."""
+        answers, private = await self._zone.verify(wanted), self._zone.private
+        if not self._servers():
+            return (
+                SelftestResult.UNKNOWN,
+                f"no server can be asked: list one under `{'resolvers' if private else 'authoritative'}`",
+            )
+        if private and all(one.matches for one in answers):
+            answers += await self._zone.ask_resolvers(wanted)
+        if wrong := next((one for one in answers if one.answered and not one.matches), None):
+            return SelftestResult.FAILS, f"{wrong.server}: {wrong.detail}"
+        if silent := next((one for one in answers if not one.answered and not one.delegated), None):
+            return SelftestResult.UNKNOWN, f"{silent.server} is silent: {silent.detail}"
+        for held in (one for one in wanted if one.steered):
+            if trouble := await self._look_at_members(held):
+                return trouble
+        unseen = "".join(f"; not at {one.server}" for one in answers if not one.answered)
+        return (
+            SelftestResult.HOLDS,
+            f"seen at {counted(self._servers(), 'resolver' if private else 'name server')}{unseen}",
+        )
+
+    async def _look_at_members(self, held: RecordSet) -> SelftestAnswer | None:
+        """None if the members that are on are answered, and no other."""
+        for _ in range(ROUNDS if held.resting else 1):
+            each_off = [replace(held, weights=weights) for weights in ((0, 1), (1, 0))]
+            found = await self._zone.fallbacks(each_off)
+            if unknown := next((one for one in found if one.unknown), None):
+                return SelftestResult.UNKNOWN, unknown.unknown
+            if not found:
+                return SelftestResult.FAILS, f"no server answers for {held.name}"
+            given = {one.cluster: one.server for one in found}
+            victim = self._victims.setdefault(held.name, min(given))
+            if victim in given and victim not in held.answered:
+                return SelftestResult.FAILS, f"{given[victim]} still answers with the member that is off"
+            if victim not in given and victim in held.answered:
+                return SelftestResult.FAILS, "no server answers with the member that is on again"
+        return None
+
+    # -- compare and swap ----------------------------------------------------------------------------------------------
+
+    async def _stale_change(self) -> SelftestAnswer:
+        """The owner edits one of two names after they were read, and leaves the fence as it is."""
+        scratch = self._scratch
+        (plain, members), fence = await scratch.read([scratch.plain, scratch.members], scratch.other)
+        held, _ = await scratch.read_as_owner()
+        edited = (
+            replace(held, weights=(held.weights[0], held.weights[1] + 1))
+            if held.weights
+            else replace(held, values=(*held.values, "192.0.2.3"))
+        )
+        await scratch.change([(held, edited)], fence, fence)
+        moves = [(one, _switched(one, ADDRESSES[0], on=False)) for one in (plain, members)]
+        verdict = await self._refused(moves, fence)
+        if verdict[0] is SelftestResult.HOLDS and not self._zone.capabilities.compares:
+            return (
+                SelftestResult.HOLDS,
+                "nothing was written, because failover reads the records again right before a change",
+            )
+        return verdict
+
+    async def _stale_fence(self) -> SelftestAnswer:
+        """A newer leader raises the fence after it was read, and leaves the records as they are."""
+        scratch = self._scratch
+        (plain,), fence = await scratch.read([scratch.plain], scratch.other)
+        await scratch.change([(plain, plain)], fence, scratch.next_fence(Epoch(scratch.epoch + 1)))
+        if isinstance(scratch.other, RereadingZone):
+            scratch.other.rereads = False
+        return await self._refused([(plain, replace(plain, values=("192.0.2.4",)))], fence)
+
+    async def _refused(
+        self, moves: Sequence[tuple[RecordSet, RecordSet]], fence: FenceRecord
+    ) -> SelftestAnswer:
+        """Sends the change by the adapter that has not seen the edit, so that only the provider can refuse it."""
+        scratch, names = self._scratch, [before for before, _ in moves]
+        before = await scratch.read(names)
+        try:
+            await scratch.change(moves, fence, by=scratch.other)
+            verdict = (
+                SelftestResult.FAILS,
+                "the provider accepted it, so a run could overwrite what it has not read",
+            )
+        except (Conflict, FencedOff):
+            verdict = SelftestResult.HOLDS, "nothing was written"
+        except Rejected as error:
+            verdict = (
+                SelftestResult.FAILS,
+                f"the refusal does not read as a conflict, so a run would not plan again: {error}",
+            )
+        if verdict[0] is SelftestResult.HOLDS and await scratch.read(names) != before:
+            return SelftestResult.FAILS, "the provider refused it, and wrote a part of it"
+        return verdict
+
+
+def _switched(held: RecordSet, value: str, *, on: bool) -> RecordSet:
+    """As a run switches a member, or takes an address out."""
+    if held.steered:
+        return with_weights(held, {value: held.resting_weight(value) if on else 0})
+    return replace(held, values=tuple(one for one in ADDRESSES if on or one != value))

@@ -1,0 +1,155 @@
+"""Takes the lease, loads the leader's state, keeps the lease, and hands it over."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass
+
+from failover.controller.leading.fence_sweep import FAR_ABOVE
+from failover.controller.leading.peers import Peers
+from failover.controller.leading.standby import Standby
+from failover.controller.notifications.dispatcher import Dispatcher
+from failover.controller.policies.policy_in_force import ActivePolicy
+from failover.controller.state.context import Context
+from failover.controller.state.observation_queue import Inbox
+from failover.controller.status.service import ServiceRows
+from failover.controller.storage.journal_reader import JournalReader
+from failover.controller.storage.persistence import StatePersistence
+from failover.health import restart_warm_up
+from failover.model.errors import StoreDoubt, StoreError
+from failover.model.store_member import LEFT_BEHIND
+
+TRY_EVERY_S = 1.0
+READ_FENCES_S = 3.0
+WARM_S = 3.0
+"""A standby that has followed the store until so shortly before it leads has judged all along, and does not warm up again."""
+
+
+@dataclass(frozen=True, slots=True)
+class Election:
+    """One controller's way to the lease and away from it."""
+
+    context: Context
+    inbox: Inbox
+    peers: Peers
+    reader: JournalReader
+    standby: Standby
+    in_force: ActivePolicy
+    persistence: StatePersistence
+    notifications: Dispatcher
+    service: ServiceRows
+
+    async def run(self) -> None:
+        """Until cancelled. It first reads the fences of all targets that answer soon; the others are compared later."""
+        context, ports = self.context, self.context.ports
+        with suppress(TimeoutError):
+            async with asyncio.timeout(READ_FENCES_S):
+                await context.observed.refresh(context.policy, ports.clusters, ports.zones)
+        while True:
+            try:
+                await self._lead_or_stand_by()
+            except StoreError as error:
+                context.note_store_error(error)
+                acts = any(one["state"] == "acts" for one in self.peers.rows())
+                led = acts or self.inbox.hears_of_leader(context.now())
+                self.notifications.unled = "" if led and str(error) != LEFT_BEHIND else str(error)
+            await ports.clock.sleep(TRY_EVERY_S)
+
+    def knows_leader(self) -> bool:
+        """Whether this controller acts, or knows of one that does: by its note, by a vantage, or by its lease on the same disk."""
+        context, now = self.context, self.context.now()
+        if context.leadership.acting(now) or self.inbox.hears_of_leader(now):
+            return True
+        return self.peers.another_acts if context.ports.shared_store else context.leadership.held_by_another
+
+    async def _lead_or_stand_by(self) -> None:
+        context, leadership = self.context, self.context.leadership
+        before = leadership.standby
+        if leadership.lease is None and self.peers.unfit:
+            raise StoreDoubt(f"this controller does not lead: {self.peers.unfit}")
+        if leadership.lease is not None or (not self.peers.outdone and await self.lead_once()):
+            await leadership.keep(lambda why: context.notice("leader.lost", f"leadership lost: {why}"))
+        else:
+            leadership.trouble = ""  # a standby renews no lease, so its last failed renewal is of the past
+            context.clear_store_error()
+            if before.partition(";")[0] != leadership.standby.partition(";")[0]:
+                context.emit_event("standby", f"standing by: {leadership.standby}")
+
+    async def lead_once(self, *, take_over: bool = False, reviewed: bool = False) -> bool:
+        """Try to become the leader, with an epoch one above the highest in the store and in every readable fence.
+
+        A fence above everything that the store knows means that somebody acted of whom it says nothing (I28), unless a
+        person has `reviewed` it.
+        """
+        context, fence = self.context, self.context.observed.highest_fence()
+        await self._leave_if_left_behind()
+        if not await context.leadership.try_acquire(minimum_epoch=fence, take_over=take_over):
+            self.notifications.unled = ""
+            return False
+        try:
+            await self._load_leader_state(reviewed)
+        except Exception as error:
+            self.notifications.unled = f"it cannot read the store: {error}"
+            await context.leadership.give_up()  # it could not act, and would keep others from leading
+            raise
+        epoch, self.notifications.unled = context.leadership.epoch, ""
+        context.emit_event("leader", f"{context.ports.identity.holder} acts with epoch {epoch}")
+        return True
+
+    async def _load_leader_state(self, reviewed: bool) -> None:
+        """Read the whole journal, operator state, demand and identities before anything is decided."""
+        context, followed_at, self.standby.followed_at = self.context, self.standby.followed_at, None
+        warm = followed_at is not None and context.now().mono - followed_at < WARM_S
+        await self.reader.catch_up()
+        await context.load_people()
+        await self.persistence.learn_demand()
+        context.note_demand(context.policy)
+        await self.persistence.learn_identities()
+        if (status := await self.persistence.stored_status()) is not None:
+            self.service.continue_from(status)
+        await self.in_force.load_releases()
+        if not reviewed:
+            self.compare_with_fences(context.journal.epoch)
+        await context.begin_to_lead()
+        if not warm:
+            context.health = restart_warm_up(context.health, context.now(), "leadership")
+        context.leadership.begin()
+
+    async def pass_newer_fence(self) -> None:
+        """After a person's `resume`, takes an epoch above a fence that would refuse every change of ours."""
+        leadership = self.context.leadership
+        if leadership.epoch is not None and self.context.observed.highest_fence() > leadership.epoch:
+            await leadership.give_up()
+            await self.lead_once(reviewed=True)
+
+    def compare_with_fences(self, known: int) -> None:
+        """Require a person if a fence holds an epoch above `known`, the highest in our journal."""
+        fence = self.context.observed.highest_fence(self.context.policy.fleet.name)
+        if fence > known:
+            self.context.require_operator_review(
+                f"a fence carries epoch {fence}, but this journal ends at epoch {known}: it was restored or replaced, or another "
+                "controller acts with its own; check that, then `failover resume`"
+            )
+
+    async def hand_over(self) -> bool:
+        """Gives the lease up if another controller should have it."""
+        context = self.context
+        if await self._leave_if_left_behind():
+            context.emit_event("standby", LEFT_BEHIND)
+        elif better := self.peers.outdone:
+            context.emit_event("standby", f"handing over to {better}")
+        else:
+            return False
+        await context.leadership.give_up()
+        return True
+
+    async def _leave_if_left_behind(self) -> bool:
+        """Stops leading after another's `store detach`, which shows as a fence far above our journal's epoch."""
+        context, shared = self.context, self.context.ports.shared_store
+        if shared is None or shared.trouble or not context.journal.head:
+            return False
+        fence = context.observed.highest_fence(context.policy.fleet.name)
+        if fence > context.journal.epoch + FAR_ABOVE // 2:
+            await self.reader.catch_up()  # after an attach, the journal's end has that epoch too
+        if behind := fence > context.journal.epoch + FAR_ABOVE // 2:
+            shared.leave(LEFT_BEHIND)
+        return behind

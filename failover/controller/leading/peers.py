@@ -1,0 +1,305 @@
+"""The other controllers of a store on etcd. They leave notes there: who lives, what each reaches and lacks, and its own vantage's votes."""
+
+import json
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from failover.controller.leading.fitness import Fitness
+from failover.controller.state.context import Context
+from failover.controller.state.observation_queue import Inbox
+from failover.model.codec import canonical_json, from_newer, to_plain
+from failover.model.errors import StoreError
+from failover.model.fitness import PROOF, Lack, LivingController, UsedTarget, zone_gaps
+from failover.model.observation import Observation, VantageReport
+from failover.model.ports import ReplicatedStore
+from failover.model.store_space import Space
+from failover.status.document import ControllerRow
+
+VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
+BLIND_S = 20.0
+"""How long one and the same standby must have reached what the leader does not, before the leader hands over."""
+LASTS_S, UNCHECKED_S = 10.0, 60.0
+"""How long a lack must last before it counts, and how long a controller may take for its first checks."""
+NO_PROOF = Lack(
+    kind=PROOF,
+    name="",
+    sentence="it has not shown that it could act: it does not finish its checks, or runs an earlier release",
+    plain=False,
+)
+TURNS_KEPT = 100
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Note:
+    """`turn`: counts its notes. `heard`: the latest turn of each other controller that it had read when it wrote this.
+
+    `vantages`: those with a token that it hears. `clusters`: that it can read. `unfit`: why it cannot lead.
+    `lacks`, `checked`, `zones`: as in `Fitness`. The note of an earlier release has none of them, and so proves nothing.
+    """
+
+    holder: str
+    turn: int
+    heard: tuple[tuple[str, int], ...]
+    acting: bool
+    vantages: int
+    clusters: int
+    unfit: str = ""
+    report: VantageReport | None = None
+    lacks: tuple[Lack, ...] = ()
+    checked: bool = False
+    zones: tuple[str, ...] = ()
+    reads_kept: bool = False
+    volume: Space | None = None
+    sealed_until: int | None = None
+    """The last entry in its verified segments. None from a release that needs the whole journal in etcd."""
+
+    @property
+    def vantage(self) -> str:
+        return self.report.vantage if self.report else ""
+
+    def advantage_over(self, other: "Note") -> str:
+        """Why this controller should lead instead of the other; "" if it should not.
+
+        Sight comes first, then zones. The order has no cycle, so controllers that each lack something keep their places.
+        """
+        ours, theirs = (
+            {name for name in ("vantages", "clusters") if getattr(one, name)} for one in (self, other)
+        )
+        if self.unfit or not ours >= theirs:
+            return ""
+        if ours > theirs:
+            return "it reaches vantages or clusters, and this controller none"
+        own_gaps, gaps = zone_gaps(self.lacks), zone_gaps(other.lacks)
+        gained = {zone for zone, _ in gaps - own_gaps}
+        if own_gaps < gaps and gained <= set(self.zones):
+            return f"it can use zone {', '.join(sorted(gained))}, and this controller cannot"
+        return ""
+
+
+class Peers:
+    """`unfit`: why this controller cannot lead. `own_report`: the self-check of its vantage.
+
+    `on_vote`: gets each observation that is taken from a note.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        inbox: Inbox,
+        fitness: Fitness,
+        *,
+        every_s: float,
+        on_vote: Callable[[Observation], None],
+    ) -> None:
+        self._every_s, self._on_vote = every_s, on_vote
+        self._context, self._inbox, self._fitness = context, inbox, fitness
+        self.unfit = ""
+        self.own_report: VantageReport | None = None
+        self._votes: deque[tuple[float, Observation]] = deque()
+        self._turn = 0
+        self._written_at: dict[int, float] = {}
+        self._notes: dict[str, Note] = {}
+        self._taken: dict[str, frozenset[str]] = {}
+        """The observations in the last note of each controller that counted. Notes repeat each of them for `VOTES_KEPT_S`."""
+        self._alive_at: dict[str, float] = {}
+        self._better_since: dict[str, float] = {}
+        self._lacking_since: dict[tuple[str, UsedTarget], float] = {}
+
+    def keep_vote(self, observation: Observation, ended_mono: float) -> None:
+        self._votes.append((ended_mono, observation))
+        while ended_mono - self._votes[0][0] > VOTES_KEPT_S:
+            self._votes.popleft()
+
+    async def run(self, replica: ReplicatedStore, name: str) -> None:
+        """`name`: of this controller's note, the same after a restart."""
+        clock = self._context.ports.clock
+        while True:
+            self._turn += 1
+            self._written_at[self._turn] = clock.now().mono
+            self._written_at.pop(self._turn - TURNS_KEPT, None)
+            with suppress(StoreError):
+                for other, text in (
+                    await replica.exchange(name, canonical_json(self._own_note(votes=True)))
+                ).items():
+                    with suppress(ValueError):
+                        data = json.loads(text)
+                        carried = _drop_observations(data, self._taken.get(other, frozenset()))
+                        if self._read(other, from_newer(Note, data)):
+                            self._taken[other] = carried
+            self._compare()
+            await clock.sleep(self._every_s)
+
+    def _own_note(self, *, votes: bool = False) -> Note:
+        context, report = self._context, self.own_report
+        now, fleet = context.now(), context.policy.fleet
+        if report is not None and votes:
+            found = tuple(one.older_by(now.mono - ended) for ended, one in self._votes)
+            report = replace(report, boot_id=context.ports.identity.holder, sequence=self._turn).carrying(
+                found
+            )
+        heard = [
+            self._inbox.seen.get(one.name, float("-inf")) for one in fleet.vantages if not one.controller
+        ]
+        return Note(
+            holder=context.ports.identity.holder,
+            turn=self._turn,
+            heard=tuple((one.holder, one.turn) for one in self._notes.values()),
+            acting=context.leadership.acting(now),
+            vantages=sum(now.mono - at < ALIVE_S for at in heard),
+            clusters=sum(name not in context.observed.inventory_errors for name in context.observed.read_at),
+            unfit=self.unfit,
+            report=report,
+            lacks=self._fitness.lacks,
+            checked=self._fitness.checked,
+            zones=self._fitness.zones,
+            reads_kept=True,
+            volume=context.store_space.own,
+            sealed_until=context.store_space.sealed_until,
+        )
+
+    def _read(self, name: str, note: Note) -> bool:
+        """Returns whether its observations were taken.
+
+        A note was written after the turn of ours that it has heard. That bounds its age without any clock of the other machine.
+        """
+        context, before, self._notes[name] = self._context, self._notes.get(name), note
+        now, earliest = (
+            context.now(),
+            self._written_at.get(dict(note.heard).get(context.ports.identity.holder, 0)),
+        )
+        repeated = before is not None and (before.holder, before.turn) == (note.holder, note.turn)
+        if earliest is None or repeated or now.mono - earliest > ALIVE_S:
+            return False
+        self._alive_at[name], report = now.mono, note.report
+        others = {one.name for one in context.policy.fleet.vantages if one.controller} - {
+            self.own_report and self.own_report.vantage
+        }
+        if report is None or report.vantage not in others:
+            return False
+        # Requests by name keep their age: a time of recovery may be too long, and never too short.
+        aged = tuple(one.older_by(now.mono - earliest) for one in report.observations)
+        self._inbox.receive(replace(report, observations=aged), now)
+        for one in aged:
+            self._on_vote(one)
+        return True
+
+    def _living(self) -> list[Note]:
+        now = self._context.now().mono
+        return [self._notes[name] for name, at in self._alive_at.items() if now - at < ALIVE_S]
+
+    def _compare(self) -> None:
+        """Notes since when each other controller has been better than this one, and since when each lack has lasted."""
+        now, own, others = self._context.now().mono, self._own_note(), self._living()
+        self._context.store_space.others = {
+            one.vantage or one.holder: one.volume for one in others if one.volume
+        }
+        self._better_since = {
+            one.holder: self._better_since.get(one.holder, now) for one in others if one.advantage_over(own)
+        }
+        lacking = [(one.holder, lack.target) for one in (own, *others) for lack in _claimed(one)]
+        for holder, target in lacking:
+            if holder != own.holder and (holder, target) not in self._lacking_since:
+                self._fitness.doubt(target)
+        # Controllers notice at different moments that a target fails or returns for all. So the time starts anew when this one does.
+        turned = {
+            target for holder, target in self._lacking_since.keys() ^ lacking if holder == own.holder
+        } - {NO_PROOF.target}
+        self._lacking_since = {
+            key: now if key[1] in turned else self._lacking_since.get(key, now) for key in lacking
+        }
+
+    @property
+    def outdone(self) -> str:
+        """Names the fitter controller to which this one should yield the lease, with the reason; "" if there is none."""
+        now = self._context.now().mono
+        lasting = {holder for holder, since in self._better_since.items() if now - since >= BLIND_S}
+        better = (one for one in self._living() if one.holder in lasting)
+        return next(
+            (f"{one.holder}: {why}" for one in better if (why := one.advantage_over(self._own_note()))), ""
+        )
+
+    def sealed_by_two(self) -> int:
+        """The last entry that etcd may drop. 0 until every controller of the policy has shown that it reads segments."""
+        living = [self._own_note(), *self._living()]
+        able = {one.vantage for one in (*living, *self._notes.values()) if one.sealed_until is not None}
+        expected = {one.name for one in self._context.policy.fleet.vantages if one.controller}
+        sealed = sorted(one.sealed_until for one in living if one.sealed_until is not None)
+        return sealed[-2] if expected <= able and len(sealed) == len(living) > 1 else 0
+
+    @property
+    def another_acts(self) -> bool:
+        return any(one.acting for one in self._living())
+
+    def controllers(self) -> list[LivingController]:
+        """This controller and all that live; none without a store that they share."""
+        if self._context.ports.shared_store is None:
+            return []
+        return [self._judged(one) for one in (self._own_note(), *self._living())]
+
+    def _judged(self, note: Note) -> LivingController:
+        """With the lacks that have lasted. While another one is new, the controller does not count as checked."""
+        now, fleet = self._context.now().mono, self._context.policy.fleet
+        lasts_s = max(LASTS_S, 1.5 * fleet.timing.inventory_interval_s)
+        lacks = tuple(
+            one
+            for one in _claimed(note)
+            if now - self._lacking_since.get((note.holder, one.target), now)
+            >= (lasts_s + UNCHECKED_S if one is NO_PROOF else lasts_s)
+        )
+        return LivingController(
+            name=note.vantage or note.holder,
+            region=next((one.region for one in fleet.vantages if one.name == note.vantage), ""),
+            acting=note.acting,
+            checked=note.checked and lacks == note.lacks,
+            lacks=lacks,
+            barred=note.unfit,
+            reads_kept=note.reads_kept,
+        )
+
+    def rows(self) -> list[ControllerRow]:
+        """This controller and all that live, and a silent one for each controller of the policy that is missing."""
+        living = [self._own_note(), *self._living()]
+        vacant = {one.name for one in self._context.policy.fleet.vantages if one.controller}
+        vacant -= {one.report.vantage for one in living if one.report}
+        silent = {
+            one.report.vantage: one
+            for one in self._notes.values()
+            if one.report and one.report.vantage in vacant
+        }
+        leader = next(
+            (one for one in living if one.acting), None
+        )  # a second one has been succeeded since its last note
+        found = [
+            ControllerRow(holder=one.holder, vantage=one.vantage, state="silent") for one in silent.values()
+        ]
+        for one in living:
+            judged = self._judged(one)
+            found.append(
+                ControllerRow(
+                    holder=one.holder,
+                    vantage=one.vantage,
+                    state="acts" if one is leader else one.unfit or "stands by",
+                    checked=judged.checked,
+                    lacks=to_plain(judged.lacks),
+                )
+            )
+        return sorted(found, key=lambda row: (row["vantage"], row["holder"]))
+
+
+def _drop_observations(note: object, known: frozenset[str]) -> frozenset[str]:
+    """Removes the `known` observations from a note's JSON data, because decoding is costly. Returns the ids of all that it had."""
+    report, found = note.get("report") if isinstance(note, dict) else None, set[str]()
+    if not isinstance(report, dict):
+        return frozenset()
+    for field in ("observations", "by_name", "kept", "checks"):
+        if isinstance(rows := report.get(field), list) and all(isinstance(one, dict) for one in rows):
+            ids = [f"{one.get('boot_id')}/{one.get('sequence')}" for one in rows]
+            report[field] = [row for row, one in zip(rows, ids, strict=True) if one not in known]
+            found.update(ids)
+    return frozenset(found)
+
+
+def _claimed(note: Note) -> tuple[Lack, ...]:
+    return note.lacks if note.checked else (*note.lacks, NO_PROOF)

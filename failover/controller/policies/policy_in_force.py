@@ -1,0 +1,183 @@
+"""Puts policies and manifests in force, and follows their source. Probes and readings change with them."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+
+from failover.controller.own_vantage import OwnVantage
+from failover.controller.policies.policy_watcher import NO_MANIFESTS, PolicySource
+from failover.controller.state.context import Context
+from failover.controller.state.duties import duties_of
+from failover.controller.state.probes import ActiveProbes
+from failover.model.errors import FailoverError, StoreError
+from failover.model.ids import ApplicationName, ClusterName, Subject
+from failover.model.journal import PolicyLoaded
+from failover.model.objects import Manifests
+from failover.model.observation import ProbeDefinition, Signal
+from failover.model.policy import Policy
+from failover.policy.generation import no_longer_named
+
+KUBECONFIGS_EVERY_S = 10.0
+OpenTargets = Callable[[Policy], Awaitable[bool]]
+"""Opens the clusters and zones that a policy names, and closes the others. True if any has changed."""
+
+
+class ActivePolicy:
+    """Raises at once if the context's policy cannot be put in force. The `follow` loops run until they are cancelled."""
+
+    def __init__(
+        self, context: Context, source: PolicySource, vantage: OwnVantage, open_targets: OpenTargets
+    ) -> None:
+        self._context, self._vantage, self._open_targets = context, vantage, open_targets
+        self.source, self.probes = source, ActiveProbes(context.ports, source.read_ca)
+        self._observing = False
+        self._changes: asyncio.Queue[Policy] = asyncio.Queue()
+        self._opening = asyncio.Lock()
+        self._taken = NO_MANIFESTS
+        self._install(context.policy)
+
+    def _install(self, policy: Policy) -> None:
+        """Put a policy in force, or raise and change nothing: its probes may name a CA bundle that is gone (I29)."""
+        self.probes.define(policy)
+        self._context.use_policy(policy)
+        self._context.checks.follow(self._context.policy, self.probes.duties, self.probes.all)
+
+    async def use_policy(self, policy: Policy) -> None:
+        """Replace the policy by another valid one. Unfinished runs keep their plans; new plans follow the new policy."""
+        context, before, previous = self._context, self._context.policy, self._context.policy.generation
+        if policy.generation == previous:
+            return
+        self._install(policy)
+        self._observe_anew()
+        sentence = f"policy {policy.generation} in force, was {previous}{no_longer_named(before, policy)}"
+        context.emit_event("policy.loaded", sentence)
+        if context.leadership.acting(context.now()):
+            await context.append([("", PolicyLoaded(generation=policy.generation, previous=previous))])
+
+    async def use_manifests(self, manifests: Mapping[ApplicationName, Manifests]) -> None:
+        """Take on the manifests of the policy's applications. Only a deploy brings them anywhere."""
+        releases, ports = self._context.releases, self._context.ports
+        if manifests and not releases.key:
+            await releases.make_key(ports.store, ports.random)
+        releases.use_manifests(manifests)
+        self._complete()
+
+    async def load_releases(self) -> None:
+        """Load what was deployed and deleted. Another leader may have changed it."""
+        await self._context.releases.load(self._context.ports.store, self._context.policy.applications)
+        self._complete()
+
+    def _complete(self) -> None:
+        """Complete the policy with the releases, and read the workloads that these add."""
+        before = [len(one.workloads) for one in self._context.policy.applications]
+        self._context.use_policy()
+        if before != [len(one.workloads) for one in self._context.policy.applications]:
+            self._observe_anew()
+
+    # -- probes and readings -------------------------------------------------------------------------------------------
+
+    def start_observing(self) -> None:
+        """Probe and read the fleet from now on."""
+        self._observing = True
+        self._observe_anew()
+
+    def _observe_anew(self) -> None:
+        self._send_probes()
+        if self._observing:
+            self._context.observed.start(self._context.policy)
+
+    def _send_probes(self) -> None:
+        policy = self._context.policy
+        self._context.checks.follow(policy, self.probes.duties, self.probes.all)
+        if self._observing:
+            self._vantage.follow(policy, self.probes.all)
+
+    def follow_duties(self) -> None:
+        """Check each application in the clusters that should serve it now."""
+        if (duties := duties_of(self._context)) != self.probes.duties:
+            self.probes.define_checks(self._context.policy, duties)
+            self._send_probes()
+
+    def checks_at(self, name: ApplicationName, cluster: ClusterName) -> list[ProbeDefinition]:
+        """The application's probe in a cluster, or else its inferred checks. Both go as checks, which no verdict counts."""
+        context, subject = self._context, Subject(cluster=cluster, application=name)
+        if name not in self.probes.duties:  # a command without a controller has no turns
+            self.follow_duties()
+        if context.checks.duty(name).unchecked or cluster not in context.policy.fleet.region_of:
+            return []
+        if (application := context.policy.application(name)).data_probe is not None:
+            own = (one for one in self.probes.definitions if one.subject == subject)
+            return [replace(one, signal=Signal.CHECK, quickest_s=one.interval_s) for one in own]
+        return list(self.probes.builder(context.policy).inferred_at(application, cluster))
+
+    def _targets_changed(self) -> None:
+        self.probes.define(self._context.policy)
+        self._observe_anew()
+
+    def follow_members(self) -> None:
+        """A zone was read: probe the load balancers to which its members lead now."""
+        policy, zones = self._context.policy, self._context.observed.zones.values()
+        if self.probes.follow_members(policy, zones):
+            self._send_probes()
+
+    # -- the source ----------------------------------------------------------------------------------------------------
+
+    async def watch_source(self) -> None:
+        """Queue the source's changes for `follow_policy`."""
+        await self.source.watch(self._changes.put_nowait, self._tell_problems)
+
+    async def follow_policy(self) -> None:
+        """Take on changed policies. One that cannot be followed is reported like an invalid file and changes nothing (I29)."""
+        while True:
+            changed = await self._changes.get()
+            try:
+                await self._adopt(changed)
+            except FailoverError as error:
+                self.source.refuse(f"is valid, but cannot be followed: {error}")
+                self._tell_problems()
+
+    async def follow_manifests(self, every_s: float) -> None:
+        """Take on changed manifests, again where the store did not answer."""
+        while True:
+            with suppress(StoreError):
+                await self._take_manifests()
+            await self._context.ports.clock.sleep(every_s)
+
+    async def follow_kubeconfigs(self) -> None:
+        """Read kubeconfigs again that were missing or have changed, e.g. after a rotation of credentials."""
+        while True:
+            await self._context.ports.clock.sleep(KUBECONFIGS_EVERY_S)
+            if await self._open_targets(self._context.policy):
+                self._targets_changed()
+
+    async def read_source(self) -> None:
+        """Take on the source's contents at once: a deploy or a push has just changed them. Raises UsageError."""
+        if (changed := await self.source.refresh_rendered()) is not None:
+            await self._adopt(changed)
+        self.source.require_valid()
+        await self._take_manifests()
+        self._context.releases.problems = self.source.not_deployable()
+
+    async def _adopt(self, changed: Policy) -> None:
+        known = changed.generation == self._context.policy.generation
+        async with self._opening:  # of two pushes in quick succession, the later one must be adopted last
+            await self._open_targets(changed)
+        # The journal's trouble is told where it begins: the policy is in force, only the journal does not say so.
+        with suppress(StoreError):
+            await self.use_policy(changed)
+        if known and self.source.bundles_changed:
+            self._targets_changed()
+
+    async def _take_manifests(self) -> None:
+        if (found := self.source.latest_manifests()) is not self._taken:
+            self._context.releases.problems = self.source.not_deployable()
+            await self.use_manifests(found)
+            self._taken = found
+
+    def _tell_problems(self) -> None:
+        for problem in self.source.problems:
+            self._context.emit_event("policy.refused", str(problem))
+        for name, problems in self.source.manifest_problems.items():
+            for problem in problems:
+                self._context.emit_event("manifests.refused", str(problem), application=name)

@@ -1,0 +1,178 @@
+"""Keeps pushed policies in the store, and follows the latest."""
+
+import asyncio
+import json
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from datetime import datetime
+from pathlib import Path
+
+import msgspec
+
+from failover.controller.policies.policy_watcher import PolicySource
+from failover.controller.policies.stored_teams import REVISIONS_KEPT, TeamStore, pushes_in
+from failover.fingerprints import Fingerprint, fingerprint
+from failover.model.codec import canonical_json, from_plain, later
+from failover.model.errors import PolicyError, StoreDoubt, StoreError, UsageError
+from failover.model.ids import Epoch
+from failover.model.policy import Policy
+from failover.model.ports import Store, StoreReader
+from failover.model.reasons import Problem
+from failover.policy import LoadResult
+from failover.policy.bundle import Bundle
+from failover.policy.confinement import Confinement, load_bundle
+from failover.policy.manifests.sources import Render
+from failover.store.schema import CONFINEMENT_FILE
+
+STORE = "store:"
+"""The value of `--policies` for the policy in the store."""
+NO_POLICY = Problem(file=STORE, sentence="holds no policy yet: `failover policy push` brings one")
+REVISIONS_KEY = "policy"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PolicyRevision:
+    """One push. `request`: its id, "" for a local one. `revoked`: the digests of users' tokens that it has removed."""
+
+    number: int
+    by: str
+    at: datetime
+    reason: str = ""
+    generation: str = ""
+    request: str = ""
+    revoked: tuple[str, ...] = ()
+    has_teams: bool = later(False)
+    """Whether an application is open to team pushes."""
+
+
+async def revisions_in(store: Store) -> tuple[int, list[PolicyRevision]]:
+    """(version of their document, the revisions that are kept, oldest first). Raises StoreError."""
+    version, text = await store.get(REVISIONS_KEY) or (0, "[]")
+    try:
+        return version, msgspec.json.decode(text, type=list[PolicyRevision])
+    except msgspec.DecodeError as error:
+        raise StoreDoubt(f"the list of policy revisions is damaged: {error}") from None
+
+
+def _key_of(number: int) -> str:
+    """The store deletes nothing, so revisions share places. One place is spare: a push that is cut short destroys none."""
+    return f"{REVISIONS_KEY}/{number % (REVISIONS_KEPT + 1)}"
+
+
+async def read_bundle(store: Store, number: int) -> Bundle:
+    """Raises StoreError, PolicyError."""
+    _, text = await store.get(_key_of(number)) or (0, "null")
+    try:
+        found: Bundle = await asyncio.to_thread(lambda: from_plain(Bundle, json.loads(text)))
+    except ValueError as error:
+        sentence = f"revision {number} was stored by a newer version of failover, or is damaged: {error}"
+        raise PolicyError([Problem(file=STORE, sentence=sentence)]) from None
+    return found
+
+
+async def save_revision(store: Store, bundle: Bundle, revision: PolicyRevision, epoch: Epoch | None) -> None:
+    """Raises StoreError, and UsageError if the store's latest revision is not the one before."""
+    version, known = await revisions_in(store)
+    if (known[-1].number if known else 0) != revision.number - 1:
+        raise UsageError("another policy was stored at this moment")
+    key, text = _key_of(revision.number), await asyncio.to_thread(canonical_json, bundle)
+    await store.cas(key, (await store.get(key) or (0, ""))[0], text, epoch=epoch)
+    await store.cas(REVISIONS_KEY, version, canonical_json([*known, revision][-REVISIONS_KEPT:]), epoch=epoch)
+
+
+def stored_policy(reader: StoreReader, confinement: Confinement) -> LoadResult:
+    """The latest revision, for a command without a controller. Raises NoStore, PolicyError."""
+    if not (known := reader.document(REVISIONS_KEY)):
+        raise PolicyError([NO_POLICY])
+    bundle: Bundle = from_plain(Bundle, reader.document(_key_of(known[-1]["number"])))
+    return load_bundle(replace(bundle, teams=pushes_in(reader)), confinement)
+
+
+def noted_confinement(state: Path) -> Confinement | None:
+    """None if the policy of this state directory is a folder."""
+    try:
+        return msgspec.json.decode((state / CONFINEMENT_FILE).read_bytes(), type=Confinement)
+    except (OSError, msgspec.DecodeError):
+        return None
+
+
+def note_confinement(state: Path, confinement: Confinement | None) -> None:
+    """Raises StoreError."""
+    try:
+        if confinement is None:
+            (state / CONFINEMENT_FILE).unlink(missing_ok=True)
+        elif confinement != noted_confinement(state):
+            (state / CONFINEMENT_FILE).write_text(canonical_json(confinement))
+    except OSError as error:
+        raise StoreError(f"{state / CONFINEMENT_FILE} cannot be written: {error.strerror}") from None
+
+
+class StoredPolicySource(PolicySource):
+    """Follows the store's latest revision; before the first one, the folder, if there is one.
+
+    `on_revision`: is called for each new revision.
+    """
+
+    def __init__(self, confinement: Confinement, folder: Path | None = None) -> None:
+        self.confinement, self.revision = confinement, 0
+        self.store: Store | None = None
+        self.on_revision: Callable[[], None] = lambda: None
+        self.bundle: Bundle | None = None
+        self._teams: TeamStore | None = None
+        self._team_changes, self._fetching = 0, asyncio.Lock()
+        self._validated: tuple[Bundle, LoadResult] | None = None
+        self.has_folder = folder is not None
+        super().__init__(folder or Path(STORE), poll_s=1.0 if folder is None else 2.0)
+
+    async def fetch(self) -> None:
+        """Reads the latest revision and the teams' pushes, where they are new. Raises StoreError, PolicyError."""
+        assert self.store is not None
+        _, known = await revisions_in(self.store)
+        if known and known[-1].has_teams:
+            async with self._fetching:  # a slow reading must not replace a later one
+                await self._fetch_with_teams(self.store)
+        elif known and known[-1].number != self.revision:
+            self.bundle, self.revision = await read_bundle(self.store, known[-1].number), known[-1].number
+            self.on_revision()
+
+    async def _fetch_with_teams(self, store: Store) -> None:
+        if self._teams is None or self._teams.store is not store:
+            self._teams = TeamStore(store)
+        number, pushes = (await revisions_in(store))[1][-1].number, await self._teams.pushes()
+        if self.bundle is None or number != self.revision:
+            self.bundle, self.revision = replace(await read_bundle(store, number), teams=pushes), number
+            self.on_revision()
+        elif pushes != self.bundle.teams:
+            self.bundle = replace(self.bundle, teams=pushes)
+            self._team_changes += 1
+
+    def validate(self, bundle: Bundle) -> LoadResult:
+        """It blocks. The last result is kept: a push is checked, stored and loaded in a row. Raises PolicyError."""
+        known = self._validated
+        if known is None or known[0] != bundle:
+            known = self._validated = (bundle, load_bundle(bundle, self.confinement))
+        self.certificates_of(known[1].policy)
+        return known[1]
+
+    async def refresh(self, *, again: bool = False) -> Policy | None:
+        """While the store does not answer, the policy in force stays."""
+        try:
+            await self.fetch()
+        except StoreError:
+            pass
+        except PolicyError as error:
+            self.problems = error.problems
+            return None
+        return await super().refresh(again=again)
+
+    def _load_files(self, render: Render) -> LoadResult:
+        if self.bundle is not None:
+            return self.validate(self.bundle)
+        if not self.has_folder:
+            raise PolicyError([NO_POLICY])
+        return super()._load_files(render)
+
+    def _fingerprints(self) -> tuple[Fingerprint, Fingerprint, Fingerprint]:
+        if self.bundle is None:
+            return super()._fingerprints()
+        return ((STORE, self.revision, self._team_changes),), fingerprint(self._bundles), ()

@@ -1,0 +1,103 @@
+"""Keeps a copy of the baseline replicas in each cluster, and gives a restored journal the baselines that it has lost."""
+
+import asyncio
+from collections.abc import Iterable
+from contextlib import suppress
+
+from failover.controller.state.context import Context
+from failover.controller.storage.copy_keeper import CopyContent, CopyKeeper
+from failover.execution.guards.permits import grant_baseline_copy
+from failover.execution.runs.baseline_copies import to_recover, wanted_copies
+from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, WorkloadBaselines, copy_in
+from failover.model.fence_copies import CopyKey, text_of_copy
+from failover.model.ids import ClusterName
+from failover.model.permit import Permit
+from failover.model.reasons import Refusal
+
+COPY_EVERY_S = 1.0
+"""The copies follow the journal at this pace."""
+READ_EVERY_S = 300.0
+"""A copy that somebody has deleted or edited is replaced within this time."""
+READ_FOR_RESUME_S = 3.0
+Baselines = CopyContent[WorkloadBaselines]
+
+
+class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
+    """Only the leader keeps these copies, and it replaces none while the journal is unverified (I28)."""
+
+    key, about, item = CopyKey.BASELINES, "the baseline replicas", "workload"
+    bytes_max, read_every_s = COPY_BYTES_MAX, READ_EVERY_S
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._contents: tuple[object, dict[ClusterName, Baselines]] = (None, {})
+        self._recovering = asyncio.Lock()
+
+    async def read_unread(self) -> None:
+        """Reads the copies that were not read yet, so that a plan right after `failover resume` knows the baselines."""
+        names = [name for name in self._context.ports.clusters if self._context.observed.reads(name)]
+        with suppress(TimeoutError):
+            async with asyncio.timeout(READ_FOR_RESUME_S):
+                await asyncio.gather(*(self._update(name, write=False) for name in names))
+
+    def _term(self) -> object:
+        return self._context.leadership.epoch
+
+    def _clusters(self) -> Iterable[ClusterName]:
+        """Also computes the copies again, if a run, the policy or the set of workloads has changed."""
+        context, history = self._context, self._context.history
+        records = history.moves_as_read(context.observed.inventories, context.now()).records
+        if self._contents[0] != (key := (history, frozenset(records))):
+            self._contents = (key, wanted_copies(records, context.policy))
+        return self._contents[1]
+
+    def _wanted(self, name: ClusterName, held: Baselines | None) -> Baselines | None:
+        return None if self._context.doubt else self._contents[1].get(name)
+
+    async def _take(self, name: ClusterName, text: str) -> Baselines | None:
+        if (copy := copy_in(text)) is None:
+            return None
+        if copy.fleet != self._context.policy.fleet.name:
+            return ((), 0)
+        await self._recover(name, copy)
+        return (copy.workloads, copy.left_out)
+
+    async def _recover(self, name: ClusterName, copy: BaselineCopy) -> None:
+        """Journals what the copy knows better. The journal keeps no marks of very old entries, and takes nothing from such a copy."""
+        context = self._context
+        async with self._recovering:
+            journal = context.journal
+            if copy.head <= journal.head and journal.marks.get(copy.head, copy.mark) == copy.mark:
+                return
+            self._require_review(name, copy)
+            event = to_recover(name, copy, context.policy, journal.runs.values(), journal.folded.recovered)
+            if event is not None:
+                await context.append([("", event)])
+                context.emit_event("baselines.recovered", event.sentence, cluster=name)
+
+    def _require_review(self, name: ClusterName, copy: BaselineCopy) -> None:
+        """The copy proves that the journal has lost entries (I28), unless another controller has taken over meanwhile."""
+        context = self._context
+        reviewed = copy.head <= context.operator_state.doubt_resolved_at_head
+        if context.leadership.acting(context.now()) and not reviewed:
+            context.proven_head = max(context.proven_head, copy.head)
+            context.require_operator_review(
+                f"the copy of the baseline replicas in {name} names journal entry {copy.head}, which this journal lacks: it was "
+                "restored or replaced; check what was lost, then `failover resume`"
+            )
+
+    def _grant(self, name: ClusterName) -> Permit | Refusal:
+        return grant_baseline_copy(name, self._context.guard_context())
+
+    def _text(self, content: Baselines) -> str:
+        context, journal = self._context, self._context.journal
+        return text_of_copy(
+            BaselineCopy(
+                fleet=context.policy.fleet.name,
+                written_at=context.now().wall,
+                head=journal.head,
+                mark=journal.marks.get(journal.head, ""),
+                workloads=content[0],
+                left_out=content[1],
+            )
+        )

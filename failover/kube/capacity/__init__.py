@@ -1,0 +1,1 @@
+"""How many more replicas fit into a cluster: nodes, requests, quotas, scheduling rules and node autoscalers."""

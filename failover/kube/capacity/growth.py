@@ -1,0 +1,205 @@
+"""Finds out whether a cluster adds nodes for pods that find none, and how much room its limits leave for that."""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import yaml
+
+from failover.kube.capacity.quantities import amounts, whole
+from failover.kube.joining.owner import OwnedCluster
+from failover.kube.permissions.table import STATUS_MAP
+from failover.model.errors import TargetError
+from failover.model.resources import CPU, MEMORY, PODS
+
+Item = Mapping[str, Any]
+GIB = 1 << 30
+GUESS = {CPU: 64_000, MEMORY: 256 * GIB, PODS: 640}
+"""Sixteen common nodes. CPU in millicores, memory in bytes."""
+LEAST_MEMORY_A_CORE, MOST_MEMORY_A_CORE, PODS_A_CORE = 2 * GIB, 8 * GIB, 10
+"""Of the clouds' common machines. They give the amounts that a limit does not name."""
+POOL_LABELS = (
+    "eks.amazonaws.com/nodegroup",
+    "alpha.eksctl.io/nodegroup-name",
+    "cloud.google.com/gke-nodepool",
+    "kubernetes.azure.com/agentpool",
+    "kops.k8s.io/instancegroup",
+)
+"""Their value is part of the name of a node's group."""
+_OLD_GROUP = re.compile(r"Name:\s+(\S+)\s+Health:.*?cloudProviderTarget=(\d+) \(minSize=\d+, maxSize=(\d+)\)")
+"""A group in the status of a cluster autoscaler before 1.30, which is no YAML."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Growth:
+    """The room that new nodes would add. `why`: its source, as a sentence.
+
+    `guess`: no limit tells it. `certain`: ordinary pods do get new nodes; else the amounts are only a proposal.
+    """
+
+    free: Mapping[str, int]
+    why: str
+    guess: bool = False
+    certain: bool = True
+
+
+async def find_growth(cluster: OwnedCluster) -> Growth | None:
+    """None for a cluster that adds no nodes, as far as its owner may read that."""
+    nodes = await cluster.nodes() or []
+    found = []
+    for look in (_autopilot, _karpenter, _cluster_autoscaler):
+        with suppress(TargetError, KeyError, TypeError, ValueError, AttributeError):
+            if (growth := await look(cluster, nodes)) is not None:
+                found.append(growth)
+    return next((one for one in found if one.certain), found[0] if found else None)
+
+
+def overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
+    """A sentence if `assumedFree` exceeds what the autoscaler's limits leave now, or if they give ordinary pods no nodes."""
+    if growth is not None and not growth.certain:
+        return f"its `assumedFree` cannot be confirmed: {growth.why}"
+    if (
+        growth is None
+        or growth.guess
+        or all(amount <= growth.free.get(name, 0) for name, amount in assumed.items())
+    ):
+        return ""
+    left = ", ".join(f"{name}: {amount}" for name, amount in as_quantities(growth.free).items())
+    return f"plans count on more new nodes than it can get. {growth.why}, which leaves {{{left}}}: lower its `assumedFree`"
+
+
+async def _autopilot(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | None:
+    """Only Autopilot serves this kind, and names its nodes so."""
+    named = any(node["metadata"]["name"].startswith("gk3-") for node in nodes)
+    if named or await cluster.discovery.find("auto.gke.io/v1", "AllowlistedWorkload") is not None:
+        return Growth(
+            free=GUESS, why="GKE Autopilot adds nodes as far as your project's quotas allow", guess=True
+        )
+    return None
+
+
+async def _karpenter(cluster: OwnedCluster, _: Sequence[Item]) -> Growth | None:
+    resource = await cluster.discovery.preferred("karpenter.sh", "NodePool")
+    if resource is None:
+        return None
+    listed = await cluster.read(resource.list_path(""))
+    if listed is None:
+        return _proposal("Karpenter is there, and you may not read its NodePools")
+    return of_node_pools(listed.get("items") or [])
+
+
+def of_node_pools(pools: Sequence[Item]) -> Growth | None:
+    """The room that Karpenter's NodePools have left for pods without tolerations."""
+    growing = [pool for pool in pools if (pool.get("spec") or {}).get("replicas") is None]
+    usable = [pool for pool in growing if _takes_any_pod(pool)]
+    if not usable:
+        return _proposal("Karpenter's NodePools are all tainted or not ready") if growing else None
+    left = [_left_in(pool) for pool in usable]
+    free = _sum(GUESS if one is None else one for one in left)
+    if None in left:
+        return Growth(
+            free=free, why="Karpenter adds nodes, and a NodePool limits neither CPU nor memory", guess=True
+        )
+    return Growth(free=free, why="Karpenter adds nodes up to the limits of its NodePools")
+
+
+def _takes_any_pod(pool: Item) -> bool:
+    conditions = (pool.get("status") or {}).get("conditions") or ()
+    broken = any((one.get("type"), one.get("status")) == ("Ready", "False") for one in conditions)
+    return not broken and not _is_tainted((pool.get("spec") or {}).get("template") or {})
+
+
+def _is_tainted(node: Item) -> bool:
+    """Of a node, or of the template of one."""
+    return any(
+        one.get("effect") != "PreferNoSchedule" for one in (node.get("spec") or {}).get("taints") or ()
+    )
+
+
+def _left_in(pool: Item) -> dict[str, int] | None:
+    """The limits of a NodePool less its present nodes; None without a limit on CPU or memory."""
+    limits = _amounts((pool.get("spec") or {}).get("limits") or {})
+    used = _amounts((pool.get("status") or {}).get("resources") or {})
+    left = {name: max(0, limit - used.get(name, 0)) for name, limit in limits.items()}
+    if CPU not in left and MEMORY not in left:
+        return None
+    cpu_m = left.setdefault(CPU, left.get(MEMORY, 0) * 1000 // MOST_MEMORY_A_CORE)
+    return {MEMORY: cpu_m * LEAST_MEMORY_A_CORE // 1000, PODS: cpu_m * PODS_A_CORE // 1000, **left}
+
+
+def _amounts(quantities: Item) -> dict[str, int]:
+    """The resources that pods ask for, in our units."""
+    found = amounts(
+        {name: value for name, value in quantities.items() if name in (CPU, MEMORY) or "/" in name}
+    )
+    return found | ({PODS: whole(quantities[PODS])} if PODS in quantities else {})
+
+
+async def _cluster_autoscaler(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | None:
+    """It writes its status into its own namespace. Where a cloud runs it, there is no Deployment."""
+    listed = await cluster.read(f"/api/v1/configmaps?fieldSelector=metadata.name%3D{STATUS_MAP}") or {}
+    for item in listed.get("items") or ():
+        return of_node_groups(str((item.get("data") or {}).get("status", "")), nodes)
+    names = (str(item["name"]) for item in await cluster.reader.read_metadata("/apis/apps/v1/deployments"))
+    if any("cluster-autoscaler" in name for name in names):
+        return _proposal("The cluster autoscaler is there, and writes no status with its limits")
+    return None
+
+
+def of_node_groups(status: str, nodes: Sequence[Item]) -> Growth | None:
+    """The nodes that the cluster autoscaler may still add, each like the smallest of its group. None if it has no group."""
+    groups = _groups(status)
+    if not groups:
+        return None
+    more = []
+    for name, size, most in groups:
+        own = [node for node in nodes if any(pool in name for pool in _pools_of(node))]
+        like = [node for node in own or (nodes if size else ()) if not _is_tainted(node)]
+        if like:
+            shape = min((_amounts(node["status"]["allocatable"]) for node in like), key=lambda one: one[CPU])
+            more.append({key: amount * max(0, most - size) for key, amount in shape.items()})
+    if not more:
+        return _proposal("The cluster autoscaler adds nodes, and none without taints shows their size")
+    return Growth(free=_sum(more), why="The cluster autoscaler adds nodes up to the maximum of each group")
+
+
+def _groups(status: str) -> list[tuple[str, int, int]]:
+    """Name, size and largest size of each node group."""
+    if old := _OLD_GROUP.findall(status):
+        return [(name, int(size), int(most)) for name, size, most in old]
+    with suppress(yaml.YAMLError, AttributeError):
+        return [
+            (str(one["name"]), one["health"].get("cloudProviderTarget", 0), one["health"].get("maxSize", 0))
+            for one in yaml.safe_load(status).get("nodeGroups") or ()
+        ]
+    return []
+
+
+def _pools_of(node: Item) -> list[str]:
+    labels = node["metadata"].get("labels") or {}
+    return [labels[key] for key in POOL_LABELS if labels.get(key)]
+
+
+def _sum(parts: Iterable[Mapping[str, int]]) -> dict[str, int]:
+    total = Counter[str]()
+    for part in parts:
+        total.update(part)
+    return dict(total)
+
+
+def _proposal(why: str) -> Growth:
+    return Growth(free=GUESS, why=why, guess=True, certain=False)
+
+
+def as_quantities(free: Mapping[str, int]) -> dict[str, str]:
+    """Amounts as a policy spells them, rounded down to cores and GiB."""
+    units = {CPU: (1000, ""), MEMORY: (GIB, "Gi")}
+    names = dict.fromkeys((CPU, MEMORY, PODS, *(name for name, amount in sorted(free.items()) if amount)))
+    return {
+        name: f"{free.get(name, 0) // size}{unit}"
+        for name in names
+        for size, unit in (units.get(name, (1, "")),)
+    }

@@ -1,0 +1,130 @@
+"""Counts what the quotas of a namespace still allow, as the API server does when a pod is created.
+
+The source is the quota evaluator of pods (`pkg/quota/v1/evaluator/core`) of Kubernetes. Also here: what a LimitRange gives to
+containers that do not say what they need.
+"""
+
+from collections import defaultdict
+
+from msgspec.structs import replace
+
+from failover.kube.capacity.labels import matches
+from failover.kube.capacity.pod_requests import pod_limits, pod_requests
+from failover.kube.capacity.quantities import millicores, whole
+from failover.kube.reading.pages import ListPage
+from failover.kube.reading.shapes import Container, PodSpec, ResourceNeeds
+from failover.kube.reading.template_shapes import LimitRange, Requirement, ResourceQuota
+from failover.model.resources import CPU, MEMORY, PODS
+from failover.model.scheduling import QuotaRoom
+
+QUOTAS_PATH = "/api/v1/resourcequotas"
+LIMIT_RANGES_PATH = "/api/v1/limitranges"
+
+PRIORITY_CLASS = "PriorityClass"
+NAMED_BY_EVERY_CONTAINER = frozenset(
+    {CPU, MEMORY, *(f"{part}.{one}" for part in ("requests", "limits") for one in (CPU, MEMORY))}
+)
+"""A quota of one of these refuses pods with a container that does not say how much it needs."""
+
+
+class Quotas:
+    """Collects the quotas and defaults of a cluster's namespaces while their lists are read."""
+
+    def __init__(self) -> None:
+        self._quotas: defaultdict[str, list[ResourceQuota]] = defaultdict(list)
+        self._defaults: defaultdict[str, ResourceNeeds] = defaultdict(ResourceNeeds)
+
+    def add_quotas(self, page: ListPage[ResourceQuota]) -> None:
+        for quota in page.items:
+            self._quotas[quota.metadata.namespace].append(quota)
+
+    def add_defaults(self, page: ListPage[LimitRange]) -> None:
+        for item in page.items:
+            known = self._defaults[item.metadata.namespace]
+            for one in (item.spec.limits if item.spec is not None else None) or ():
+                if one.type == "Container":
+                    known.limits = {**(known.limits or {}), **(one.default or {})}
+                    known.requests = {**(known.requests or {}), **(one.default_request or {})}
+
+    def with_defaults(self, namespace: str, spec: PodSpec) -> PodSpec:
+        """A pod of a template, with what its namespace gives to containers that do not say what they need."""
+        given = self._defaults.get(namespace)
+        if given is None:
+            return spec
+        return replace(
+            spec,
+            containers=[_with(one, given) for one in spec.containers or ()],
+            init_containers=[_with(one, given) for one in spec.init_containers or ()],
+        )
+
+    def room(self, namespace: str, replica: PodSpec, priority_class: str) -> tuple[QuotaRoom, ...]:
+        """Every quota that counts such a replica. Raises ValueError for an invalid quantity."""
+        found = []
+        for quota in self._quotas.get(namespace, ()):
+            if _covers(quota, replica, priority_class):
+                left = _left(quota, replica)
+                if left is not None:
+                    found.append(QuotaRoom(name=f"{namespace}/{quota.metadata.name}", replicas=left))
+        return tuple(found)
+
+
+def _with(container: Container, given: ResourceNeeds) -> Container:
+    needs = container.resources or ResourceNeeds()
+    limits, requests = needs.limits or {}, needs.requests or {}
+    filled = ResourceNeeds(
+        limits={**(given.limits or {}), **limits}, requests={**(given.requests or {}), **limits, **requests}
+    )
+    return replace(container, resources=filled)
+
+
+def _left(quota: ResourceQuota, replica: PodSpec) -> int | None:
+    """Replicas that it still allows; None if it counts nothing that they need."""
+    hard = (quota.status.hard if quota.status is not None else None) or {}
+    used = (quota.status.used if quota.status is not None else None) or {}
+    containers = [*(replica.containers or ()), *(replica.init_containers or ())]
+    if replica.resources is None and not all(
+        NAMED_BY_EVERY_CONTAINER & hard.keys() <= _charged(PodSpec(containers=[one])).keys()
+        for one in containers
+    ):
+        return 0
+    needs = _charged(replica)
+    left = [
+        max(0, _amount(name, hard[name]) - _amount(name, used.get(name, 0))) // needs[name]
+        for name in hard
+        if needs.get(name)
+    ]
+    return min(left, default=None)
+
+
+def _charged(replica: PodSpec) -> dict[str, int]:
+    """What a pod uses up, in the names of quotas."""
+    found = {PODS: 1, "count/pods": 1}
+    for name, amount in pod_requests(replica).items():
+        if name == PODS:
+            continue
+        found[f"requests.{name}"] = amount
+        if "/" not in name:
+            found[name] = amount
+    return found | {f"limits.{name}": amount for name, amount in pod_limits(replica).items()}
+
+
+def _amount(name: str, value: str | int | float) -> int:
+    return millicores(value) if name.rpartition(".")[2] == CPU else whole(value)
+
+
+def _covers(quota: ResourceQuota, replica: PodSpec, priority_class: str) -> bool:
+    """All scopes of the quota hold for the pod. A pod of a workload has no deadline."""
+    if quota.spec is None:
+        return True
+    asked = {CPU, MEMORY} & (pod_requests(replica).keys() | pod_limits(replica).keys())
+    holds = {"NotTerminating": True, "BestEffort": not asked, "NotBestEffort": bool(asked)}
+    if not all(holds.get(scope, False) for scope in quota.spec.scopes or ()):
+        return False
+    selector = quota.spec.scope_selector
+    labels = {PRIORITY_CLASS: priority_class} if priority_class else {}
+    return all(
+        matches([Requirement(PRIORITY_CLASS, one.operator, one.values)], labels)
+        if one.scope_name == PRIORITY_CLASS
+        else holds.get(one.scope_name, False)
+        for one in (selector.match_expressions if selector is not None else None) or ()
+    )

@@ -1,0 +1,206 @@
+"""Works out on which nodes the new replicas of a workload may run, by the rules of the scheduler.
+
+Read are node selectors, required node affinity, taints and tolerations, host ports, required anti-affinity between
+the replicas of one workload, and its topology spread constraints.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+
+from msgspec import json
+
+from failover.kube.capacity.labels import matches, matches_selector
+from failover.kube.capacity.nodes import ReadyNode
+from failover.kube.reading.shapes import Taint
+from failover.kube.reading.template_shapes import (
+    Affinity,
+    NodeSelectorTerm,
+    PodAffinityTerm,
+    PodTemplate,
+    SpreadConstraint,
+    TemplateSpec,
+    Toleration,
+)
+from failover.model.inventory import NodeState
+from failover.model.resources import Resources, places_on
+from failover.model.scheduling import ANYWHERE, Scheduling
+
+HOST = ""
+"""Instead of a topology key: every node is a domain of its own."""
+
+
+class NodePools:
+    """The nodes of one cluster, in pools: each holds the nodes that the rules of some workloads name."""
+
+    def __init__(self, ready: Mapping[str, ReadyNode], nodes: Sequence[NodeState]) -> None:
+        self._ready = ready
+        self._free = {node.name: node.free for node in nodes}
+        self._open = frozenset(name for name, node in ready.items() if not node.reserved)
+        self._admitted: dict[bytes, frozenset[str]] = {}
+        """By the rules as JSON: many workloads have the same ones."""
+        self._pools: dict[frozenset[str], int] = {}
+
+    def scheduling(
+        self, template: PodTemplate, namespace: str, requests: Resources, running_on: Mapping[str, int]
+    ) -> Scheduling:
+        """Where new replicas of this template may run. `running_on`: its replicas by node."""
+        spec = template.spec
+        if spec is None or not self._ready:
+            return ANYWHERE
+        nodes = self._admitting(spec)
+        domains = _apart_by(template, spec, namespace)
+        pool = None if nodes == self._open else self._pools.setdefault(nodes, len(self._pools) + 1)
+        apart = min((self._left(key, nodes, requests, running_on) for key in domains), default=None)
+        spread = (self._spread_room(one, spec, requests, running_on) for one in _hard_spreads(template, spec))
+        at_most = min(spread, default=None)
+        if pool is None and apart is None and at_most is None:
+            return ANYWHERE
+        because = (_because(spec, domains), "topologySpreadConstraints" * (at_most is not None))
+        return Scheduling(pool=pool, apart=apart, at_most=at_most, because=", ".join(filter(None, because)))
+
+    def for_new(self, template: PodTemplate, namespace: str, requests: Resources) -> Scheduling:
+        """Where the replicas of a workload may run that was not there when the nodes were put into pools."""
+        found = self.scheduling(template, namespace, requests, {})
+        if found.pool is None or template.spec is None:
+            return found
+        return replace(found, pool=None, nodes=self._admitting(template.spec))
+
+    def states(self, nodes: Sequence[NodeState]) -> tuple[NodeState, ...]:
+        """The nodes with the pools that they belong to."""
+        if not self._pools and len(self._open) == len(self._ready):
+            return tuple(nodes)
+        return tuple(
+            replace(
+                node,
+                reserved=node.name not in self._open,
+                pools=tuple(number for names, number in self._pools.items() if node.name in names),
+            )
+            for node in nodes
+        )
+
+    def _admitting(self, spec: TemplateSpec) -> frozenset[str]:
+        affinity = spec.affinity.node_affinity if spec.affinity is not None else None
+        required = affinity.required_during_scheduling_ignored_during_execution if affinity else None
+        terms = (required.node_selector_terms or []) if required is not None else None
+        if not spec.node_selector and terms is None and not spec.tolerations:
+            return self._open
+        rules = json.encode((spec.node_selector, terms, spec.tolerations))
+        if rules not in self._admitted:
+            self._admitted[rules] = frozenset(
+                name for name, node in self._ready.items() if _admits(name, node, spec, terms)
+            )
+        return self._admitted[rules]
+
+    def _spread_room(
+        self, rule: SpreadConstraint, spec: TemplateSpec, requests: Resources, running_on: Mapping[str, int]
+    ) -> int:
+        """No domain gets more than `maxSkew` above the one that fills up first. By default, a tainted node's domain counts too."""
+        counted = self._admitting(
+            TemplateSpec(
+                node_selector=None if rule.node_affinity_policy == "Ignore" else spec.node_selector,
+                affinity=None if rule.node_affinity_policy == "Ignore" else spec.affinity,
+                tolerations=spec.tolerations
+                if rule.node_taints_policy == "Honor"
+                else [Toleration(operator="Exists")],
+            )
+        )
+        admitted, pods, room = self._admitting(spec), Counter[str](), Counter[str]()
+        for name in counted:
+            if (domain := self._ready[name].labels.get(rule.topology_key)) is not None:
+                pods[domain] += running_on.get(name, 0)
+                room[domain] += places_on(self._free[name], requests) if name in admitted else 0
+        least = min(pods[one] + room[one] for one in pods) if len(pods) >= (rule.min_domains or 1) else 0
+        return sum(max(0, min(room[one], least + rule.max_skew - pods[one])) for one in pods)
+
+    def _left(
+        self, key: str, nodes: Collection[str], requests: Resources, running_on: Collection[str]
+    ) -> int:
+        """Domains without a replica that have room for one."""
+
+        def domain(name: str) -> tuple[str, str]:
+            value = self._ready[name].labels.get(key) if key else None
+            return ("", name) if value is None else (key, value)
+
+        taken = {domain(name) for name in running_on if name in self._ready}
+        return len({domain(name) for name in nodes if places_on(self._free[name], requests)} - taken)
+
+
+def _admits(name: str, node: ReadyNode, spec: TemplateSpec, terms: list[NodeSelectorTerm] | None) -> bool:
+    labels = node.labels
+    if any(labels.get(key) != value for key, value in (spec.node_selector or {}).items()):
+        return False
+    if terms is not None and not any(_in_term(term, name, labels) for term in terms):
+        return False
+    return all(any(_tolerates(one, taint) for one in spec.tolerations or ()) for taint in node.taints)
+
+
+def _in_term(term: NodeSelectorTerm, name: str, labels: Mapping[str, str]) -> bool:
+    """An empty term names no node."""
+    if not term.match_expressions and not term.match_fields:
+        return False
+    return matches(term.match_expressions, labels) and matches(term.match_fields, {"metadata.name": name})
+
+
+def _tolerates(toleration: Toleration, taint: Taint) -> bool:
+    if toleration.effect and toleration.effect != taint.effect:
+        return False
+    if toleration.key and toleration.key != taint.key:
+        return False
+    if toleration.operator == "Exists":
+        return True
+    same = (toleration.value or "") == (taint.value or "")
+    return bool(toleration.key) and toleration.operator in (None, "", "Equal") and same
+
+
+def _apart_by(template: PodTemplate, spec: TemplateSpec, namespace: str) -> tuple[str, ...]:
+    """Topology keys of the domains that hold at most one replica each."""
+    labels = (template.metadata.labels if template.metadata is not None else None) or {}
+    rule = spec.affinity.pod_anti_affinity if spec.affinity is not None else None
+    terms = rule.required_during_scheduling_ignored_during_execution if rule is not None else None
+    keys = [term.topology_key for term in terms or () if _names_itself(term, labels, namespace)]
+    ports = [port for one in spec.containers or () for port in one.ports or ()]
+    if any(port.host_port or spec.host_network for port in ports):
+        keys.append(HOST)
+    return tuple(dict.fromkeys(keys))
+
+
+def uncounted_rule(template: PodTemplate, namespace: str) -> str:
+    """Names a required rule that depends on where the pods of other workloads run; "" without one."""
+    affinity = (template.spec.affinity if template.spec is not None else None) or Affinity()
+    labels = (template.metadata.labels if template.metadata is not None else None) or {}
+    together, apart = (
+        (rule.required_during_scheduling_ignored_during_execution if rule is not None else None) or ()
+        for rule in (affinity.pod_affinity, affinity.pod_anti_affinity)
+    )
+    of_others = any(not _names_itself(term, labels, namespace) for term in apart)
+    return "podAffinity" if together else "podAntiAffinity to other pods" * of_others
+
+
+def _hard_spreads(template: PodTemplate, spec: TemplateSpec) -> list[SpreadConstraint]:
+    """Those that count the workload's own pods."""
+    labels = (template.metadata.labels if template.metadata is not None else None) or {}
+    return [
+        one
+        for one in spec.topology_spread_constraints or ()
+        if one.when_unsatisfiable == "DoNotSchedule"
+        and one.label_selector is not None
+        and matches_selector(one.label_selector, labels)
+    ]
+
+
+def _names_itself(term: PodAffinityTerm, labels: Mapping[str, str], namespace: str) -> bool:
+    here = not term.namespaces or namespace in term.namespaces
+    return here and term.label_selector is not None and matches_selector(term.label_selector, labels)
+
+
+def _because(spec: TemplateSpec, domains: tuple[str, ...]) -> str:
+    """The fields that limit where its replicas run."""
+    node_affinity = spec.affinity is not None and spec.affinity.node_affinity is not None
+    found = {
+        "nodeSelector": bool(spec.node_selector),
+        "nodeAffinity": node_affinity,
+        "podAntiAffinity": any(key != HOST for key in domains),
+        "hostPort": HOST in domains,
+    }
+    return ", ".join(name for name, there in found.items() if there)

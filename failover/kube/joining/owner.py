@@ -1,0 +1,324 @@
+"""A cluster as its owner reaches it, with their own rights: what `failover join` finds out there, and what it sets up."""
+
+import asyncio
+import base64
+import ipaddress
+import shutil
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+import yaml
+from msgspec import json
+
+from failover.kube.apply.discovery import KindDiscovery
+from failover.kube.connection.config import ClusterConfig
+from failover.kube.connection.files import load
+from failover.kube.connection.kubeconfig import read_config
+from failover.kube.connection.responses import MissingRight
+from failover.kube.connection.transport import Transport
+from failover.kube.fence import FENCE_NAMESPACE
+from failover.kube.joining.responder import PUBLIC, RESPONDER, responder_objects, wait_until_ready
+from failover.kube.permissions.rbac import ACCOUNT, own_namespace, role
+from failover.kube.reading.reader import RAW, Reader
+from failover.model.codec import digest
+from failover.model.errors import NotFound, Rejected, TargetError, Unavailable
+from failover.model.policy import ClusterAccess
+from failover.model.ports import Clock
+from failover.policy.path_lists import files_of
+
+APPLY = "application/apply-patch+yaml"
+MANAGER = "failover-join"
+FLEET_MARK, RIGHTS_MARK = "failover/fleet", "failover/rights"
+"""Annotations of our account in a cluster: the fleet that it belongs to, and a digest of the rights that it got last."""
+TOKEN = "failover-token"  # noqa: S105 - the name of a Secret
+ACCOUNT_PATH = f"/api/v1/namespaces/{FENCE_NAMESPACE}/serviceaccounts/{ACCOUNT}"
+ESCALATION = "is attempting to grant RBAC permissions not currently held"
+"""An API server's words for a role with rules that its writer lacks."""
+ADDRESS_WITHIN_S = 180.0
+"""A cloud needs a minute or two for a load balancer."""
+REGION = ("topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region")
+ZONE = ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")
+TOKEN_SECRET = {
+    "apiVersion": "v1",
+    "kind": "Secret",
+    "metadata": {
+        "name": TOKEN,
+        "namespace": FENCE_NAMESPACE,
+        "annotations": {"kubernetes.io/service-account.name": ACCOUNT},
+    },
+    "type": "kubernetes.io/service-account-token",
+}
+PROVIDERS = {"gce": "gcp"}
+"""Providers whose own name differs from the one in a node's `providerID`."""
+EXTENSIONS = "extensions"
+"""Where a kubeconfig keeps what only one program understands."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeLocation:
+    """Where a cluster is, as its nodes say; "" where they do not.
+
+    `nodes`: None where its owner may not read them. `fleet`: the one that it belongs to already, None if the owner may not read that.
+    `rights`: names the rights that our account got last.
+    """
+
+    uid: str
+    provider: str = ""
+    region: str = ""
+    datacenter: str = ""
+    nodes: int | None = 0
+    fleet: str | None = ""
+    rights: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WayIn:
+    """How clients reach a cluster: by fixed addresses or by a host name, and the port.
+
+    `plain_port`: for HTTP, if it has one. `resolved`: the addresses that the name of an endpoint without fixed ones has now.
+    """
+
+    ipv4: tuple[str, ...] = ()
+    ipv6: tuple[str, ...] = ()
+    hostname: str = ""
+    port: int = 443
+    plain_port: int | None = None
+    resolved: tuple[str, ...] = ()
+
+
+def owners_config(kubeconfig: str, context: str) -> ClusterConfig:
+    """The configuration of a context in a person's own kubeconfig, whose plugins and OIDC login work as they do for kubectl."""
+    files = load(files_of(kubeconfig))
+    entry = files.entry("context", context)
+    plugin = files.entry("user", entry.text("user")).fields.get("exec")
+    command = str(plugin.get("command", "")) if isinstance(plugin, dict) else ""
+    paths = tuple(dict.fromkeys(filter(None, (command, shutil.which(command)))))
+    access = ClusterAccess(kubeconfig=kubeconfig, context=context, exec_allowed=paths)
+    return read_config(context, access, personal=True)
+
+
+def rights_name(manifest: str) -> str:
+    """Names the rights that a manifest grants."""
+    return digest(manifest)[:16]
+
+
+def marked(manifest: str, fleet: str) -> list[dict[str, Any]]:
+    """The documents of a manifest of rights. Our account says whose it is, and which rights these are."""
+    found: list[dict[str, Any]] = list(yaml.safe_load_all(manifest))
+    for item in found:
+        if item["kind"] == "ServiceAccount":
+            item["metadata"]["annotations"] = {FLEET_MARK: fleet, RIGHTS_MARK: rights_name(manifest)}
+    return found
+
+
+def for_an_administrator(objects: Sequence[dict[str, Any]], user: str) -> str:
+    """These objects as a file for `kubectl apply`, with our token. `user`: who may read that, so that they can join."""
+    documents = [*objects, TOKEN_SECRET]
+    if user:
+        rules = [
+            {"apiGroups": [""], "resources": [kind], "resourceNames": [name], "verbs": ["get"]}
+            for kind, name in (
+                ("secrets", TOKEN),
+                ("serviceaccounts", ACCOUNT),
+                ("services", RESPONDER[1]),
+            )
+        ]
+        rules.append(
+            {
+                "apiGroups": ["apps"],
+                "resources": ["deployments"],
+                "resourceNames": [RESPONDER[1]],
+                "verbs": ["get"],
+            }
+        )
+        rules.append({"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]})
+        subject = {"kind": "User", "name": user, "apiGroup": "rbac.authorization.k8s.io"}
+        documents += role("Role", MANAGER, FENCE_NAMESPACE, rules, subject)
+    return "---\n".join(yaml.safe_dump(item, sort_keys=False) for item in documents)
+
+
+class OwnedCluster:
+    """One cluster, by its owner's credentials."""
+
+    def __init__(self, config: ClusterConfig, clock: Clock) -> None:
+        self.config, self.clock = config, clock
+        self.transport = Transport(config, clock)
+        self.reader = Reader(self.transport)
+        self.discovery = KindDiscovery(self.transport)
+        self._nodes: list[dict[str, Any]] | None = None
+
+    async def uid(self) -> str:
+        """The cluster's identity."""
+        return await self.reader.uid()
+
+    async def look(self) -> NodeLocation:
+        """Where the cluster is, and whose."""
+        uid = await self.uid()
+        account = await self.read(ACCOUNT_PATH)
+        marks = ((account or {}).get("metadata") or {}).get("annotations") or {}
+        nodes = await self.nodes()
+        zone = _only(_label(node, ZONE) for node in nodes or ())
+        return NodeLocation(
+            uid=uid,
+            provider=_most(_provider(node) for node in nodes or ()),
+            region=_most(_label(node, REGION) for node in nodes or ()),
+            datacenter="" if zone.isdecimal() else zone,  # AKS without zones numbers its racks
+            nodes=None if nodes is None else len(nodes),
+            fleet=None if account is None else str(marks.get(FLEET_MARK, "")),
+            rights=str(marks.get(RIGHTS_MARK, "")),
+        )
+
+    async def read(self, path: str) -> dict[str, Any] | None:
+        """What stands there, {} for nothing; None where its owner may not read it."""
+        try:
+            return await self.transport.get(path)
+        except NotFound:
+            return {}
+        except MissingRight:
+            return None
+
+    async def items(self, path: str) -> list[dict[str, Any]] | None:
+        """All objects of a list, none of a kind that it does not serve; None where its owner may not read them."""
+        found: list[dict[str, Any]] = []
+        try:
+            await self.reader.read_list(path, RAW, lambda page: found.extend(map(json.decode, page.items)))
+        except NotFound:
+            return []
+        except MissingRight:
+            return None
+        return found
+
+    async def nodes(self) -> list[dict[str, Any]] | None:
+        """Its nodes as they were at the first question; None where its owner may not read them."""
+        if self._nodes is None:
+            self._nodes = await self.items("/api/v1/nodes")
+        return self._nodes
+
+    async def start_responder(self) -> None:
+        """Start something small that always answers. Its Service comes once its pods are ready. Raises TargetError."""
+        deployment, service = responder_objects()
+        for item in (own_namespace(), deployment):
+            await self.apply(item)
+        await wait_until_ready(self.transport, self.clock)
+        if found := await self.read("/api/v1/namespaces/{}/services/{}".format(*RESPONDER)):
+            # Another scheme would replace the load balancer, and so its address.
+            own = found["metadata"].get("annotations", {})
+            service["metadata"]["annotations"] = {key: own[key] for key in PUBLIC if key in own}
+        await self.apply(service)
+
+    async def apply(self, item: Mapping[str, Any]) -> None:
+        """Create or change an object, even if another manager wrote it."""
+        group, metadata = item["apiVersion"].rpartition("/")[0], item["metadata"]
+        resource = await self.discovery.preferred(group, item["kind"])
+        if resource is None:
+            sentence = f"{self.config.name} does not know the kind {item['kind']} of {item['apiVersion']}"
+            raise Unavailable(sentence, target=self.config.name)
+        path = f"{resource.list_path(metadata.get('namespace', ''))}/{metadata['name']}?fieldManager={MANAGER}&force=true"
+        try:
+            await self.transport.send("PATCH", path, item, content_type=APPLY)
+        except Rejected as error:
+            if ESCALATION in str(error):
+                raise MissingRight(str(error), target=error.target) from None
+            raise
+
+    async def delete(self, path: str) -> None:
+        """Delete an object, unless it is gone."""
+        with suppress(NotFound):
+            await self.transport.send("DELETE", path, None)
+
+    async def user(self) -> str:
+        """Who its owner is there; "" where the cluster does not say."""
+        review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
+        try:
+            answer = await self.transport.send(
+                "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", review
+            )
+        except TargetError:
+            return ""
+        return str(((answer.get("status") or {}).get("userInfo") or {}).get("username", ""))
+
+    async def way_in(self, namespace: str, service: str) -> WayIn | None:
+        """The way in that the cluster gives a Service; waits for one of type LoadBalancer. None if it gets none."""
+        for _ in range(int(ADDRESS_WITHIN_S / 0.5)):
+            item = await self.transport.get(f"/api/v1/namespaces/{namespace}/services/{service}")
+            found, spec = _way_in(item), item.get("spec") or {}
+            if found is not None or spec.get("type") != "LoadBalancer":
+                return found
+            await asyncio.sleep(0.5)
+        return None
+
+    async def close(self) -> None:
+        await self.transport.close()
+
+
+def _way_in(service: Mapping[str, Any]) -> WayIn | None:
+    given = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []
+    offered = (service.get("spec") or {}).get("ports") or ()
+    ports = [int(one["port"]) for one in offered if one.get("protocol", "TCP") == "TCP"]
+    addresses = [str(one["ip"]) for one in given if one.get("ip")]
+    names = [str(one["hostname"]) for one in given if one.get("hostname")]
+    if not addresses and not names:
+        return None
+    port = next((one for one in (443, 80) if one in ports), ports[0] if ports else 443)
+    found = sorted_addresses(addresses, names[0] if names else "", port)
+    return replace(found, plain_port=80 if 80 in ports else None)
+
+
+def sorted_addresses(addresses: Iterable[str], hostname: str, port: int) -> WayIn:
+    """A way in by these addresses. Raises ValueError for one that is none."""
+    by_version: dict[int, list[str]] = {4: [], 6: []}
+    for text in dict.fromkeys(addresses):
+        by_version[ipaddress.ip_address(text).version].append(text)
+    return WayIn(ipv4=tuple(by_version[4]), ipv6=tuple(by_version[6]), hostname=hostname, port=port)
+
+
+def kubeconfig_of(config: ClusterConfig, token: str, uid: str, context: str) -> str:
+    """A kubeconfig for failover: the owner's way to the API server, with our token. `uid`: the cluster's identity. `context`: how its
+    owner calls it, who may have to clean up there one day.
+    """
+    cluster: dict[str, Any] = {"server": config.server}
+    if config.ca_pem:
+        cluster["certificate-authority-data"] = base64.b64encode(config.ca_pem.encode()).decode()
+    if config.server_name:
+        cluster["tls-server-name"] = config.server_name
+    if config.proxy:
+        cluster["proxy-url"] = config.proxy
+    name = config.name
+    return yaml.safe_dump(
+        {
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": [{"name": name, "cluster": cluster}],
+            "users": [{"name": "failover", "user": {"token": token}}],
+            "contexts": [{"name": name, "context": {"cluster": name, "user": "failover"}}],
+            "current-context": name,
+            EXTENSIONS: [{"name": "failover", "extension": {"uid": uid, "context": context}}],
+        },
+        sort_keys=False,
+    )
+
+
+def _provider(node: Mapping[str, Any]) -> str:
+    """The scheme of a node's `providerID`. OKE gives a bare OCID."""
+    text = str((node.get("spec") or {}).get("providerID", ""))
+    scheme, separator, _ = text.partition("://")
+    return PROVIDERS.get(scheme, scheme) if separator else "oci" if text.startswith("ocid1.") else ""
+
+
+def _label(node: Mapping[str, Any], names: Sequence[str]) -> str:
+    labels = (node.get("metadata") or {}).get("labels") or {}
+    return next((str(labels[name]) for name in names if labels.get(name)), "")
+
+
+def _most(words: Iterable[str]) -> str:
+    counted = Counter(word for word in words if word)
+    return counted.most_common(1)[0][0] if counted else ""
+
+
+def _only(words: Iterable[str]) -> str:
+    """The word, if all of them are the same."""
+    found = set(words)
+    return found.pop() if len(found) == 1 else ""

@@ -1,0 +1,124 @@
+"""Asks an API server which rights we have: one rules review for each namespace, however many rights are in question."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+
+from failover.kube.connection.responses import Forbidden
+from failover.kube.connection.transport import Transport
+from failover.kube.permissions import spare_roles
+from failover.model.errors import NotFound
+from failover.model.rbac import DelegatedRules, RbacRule, Right, rules_of
+
+REVIEWS = "/apis/authorization.k8s.io/v1"
+NOWHERE = "failover-no-namespace"
+"""A rules review needs a namespace. In one that does not exist it shows the rules of the whole cluster."""
+NAMED_MAX = 5
+"""Objects that one sentence names."""
+
+
+class GrantedPermissions:
+    """Our rights in one cluster, as they are at the first question. Every method raises TargetError."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._rules: dict[str, tuple[RbacRule, ...]] = {}
+        self._complete = True
+        self._reviewed: dict[Right, bool] = {}
+
+    async def allows(self, right: Right) -> bool:
+        """Whether we may do this. A cloud's own authorizer lists no rules: it is asked about the kind, by an access review."""
+        if await self._holds(right):
+            return True
+        if self._complete:
+            return False
+        unnamed = (*right[:5], "")
+        if unnamed not in self._reviewed:
+            self._reviewed[unnamed] = await self._review(unnamed)
+        return self._reviewed[unnamed]
+
+    async def lacking(self, rights: Iterable[Right]) -> list[Right]:
+        """The ones that we do not have."""
+        return [right for right in rights if not await self.allows(right)]
+
+    async def lacking_for(self, delegation: DelegatedRules) -> list[Right]:
+        """The rights that we lack for writing a role or a binding. Only RBAC's own rules count as held."""
+        wanted = (right for rule in delegation.rules for right in rule.rights(delegation.source.namespace))
+        found = [right for right in wanted if not await self._holds(right)]
+        return found if found and not await self.allows(delegation.instead) else []
+
+    async def _holds(self, right: Right) -> bool:
+        for namespace in dict.fromkeys(("", right[4])):
+            if namespace not in self._rules:
+                self._rules[namespace] = await self._read_rules(namespace or NOWHERE)
+                self._rules[namespace] += await self._spare_rules(namespace)
+            if any(rule.allows(right) for rule in self._rules[namespace]):
+                return True
+        return False
+
+    async def _spare_rules(self, namespace: str) -> tuple[RbacRule, ...]:
+        """The rules that the controller will bind when it creates a namespace that does not exist."""
+        right = spare_roles.right_to_bind(namespace)
+        if any(rule.names and rule.allows(right) for rule in self._rules[""]):
+            with suppress(NotFound, Forbidden):
+                if not await self._exists(namespace):
+                    return rules_of(
+                        (await self._transport.get(spare_roles.role_path(namespace))).get("rules")
+                    )
+        return ()
+
+    async def _exists(self, namespace: str) -> bool:
+        try:
+            await self._transport.get(f"/api/v1/namespaces/{namespace}")
+        except NotFound:
+            return False
+        return True
+
+    async def _read_rules(self, namespace: str) -> tuple[RbacRule, ...]:
+        status = await self._ask("SelfSubjectRulesReview", {"namespace": namespace})
+        self._complete &= status.get("incomplete") is False
+        return (*rules_of(status.get("resourceRules")), *rules_of(status.get("nonResourceRules")))
+
+    async def _review(self, right: Right) -> bool:
+        keys = ("verb", "group", "resource", "subresource", "namespace", "name")
+        attributes = {key: value for key, value in zip(keys, right, strict=True) if value}
+        status = await self._ask("SelfSubjectAccessReview", {"resourceAttributes": attributes})
+        return bool(status.get("allowed"))
+
+    async def _ask(self, kind: str, spec: dict[str, object]) -> dict[str, object]:
+        body = {"apiVersion": "authorization.k8s.io/v1", "kind": kind, "spec": spec}
+        status = (await self._transport.ask(f"{REVIEWS}/{kind.lower()}s", body)).get("status")
+        return status if isinstance(status, dict) else {}
+
+
+def in_words(rights: Iterable[Right]) -> list[str]:
+    """Rights in words, those of one namespace together: a binding that is missing takes all of them away."""
+    return ["; ".join(items) + _where(namespace) for namespace, items in by_namespace(rights).items()]
+
+
+def by_namespace(rights: Iterable[Right], named_max: int | None = NAMED_MAX) -> dict[str, list[str]]:
+    """Rights in words, such as `get, patch configmaps one two`, by their namespace; "" for the whole cluster."""
+    verbs: dict[tuple[str, str, str, str, str], dict[str, None]] = {}
+    for verb, group, resource, subresource, namespace, name in rights:
+        verbs.setdefault((namespace, group, resource, subresource, name), {})[verb] = None
+    names: dict[tuple[str, str, str, str, str, bool], list[str]] = {}
+    for (namespace, group, resource, subresource, name), some in verbs.items():
+        every = verbs.get((namespace, group, resource, subresource, ""), {}) if name else {}
+        if said := ", ".join(verb for verb in some if verb not in every):
+            names.setdefault((namespace, said, group, resource, subresource, bool(name)), []).append(name)
+    found: dict[str, list[str]] = {}
+    for (namespace, said, group, resource, subresource, _), named in names.items():
+        which = " ".join([*named[:named_max], *(["…"] if named_max and named[named_max:] else [])])
+        found.setdefault(namespace, []).append(words_of((said, group, resource, subresource, "", which)))
+    return found
+
+
+def _where(namespace: str) -> str:
+    return f" in namespace {namespace}" if namespace else ""
+
+
+def words_of(right: Right) -> str:
+    """Such as `patch deployments.apps/scale web in namespace shop`."""
+    verb, group, resource, subresource, namespace, name = right
+    what = f"{resource}.{group}" if group else resource
+    part = f"/{subresource}" if subresource else ""
+    return f"{verb} {what}{part}{' ' + name if name else ''}{_where(namespace)}"

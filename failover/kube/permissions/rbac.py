@@ -1,0 +1,364 @@
+"""Builds the RBAC manifest for `failover rbac`: the least rights that the policies need, and optionally the admission
+fence.
+"""
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+import yaml
+
+from failover.kube import database_roles
+from failover.kube.apply.field_owners import MANAGER
+from failover.kube.apply.rights import Plurals, defined_plurals, object_rules
+from failover.kube.fence import (
+    APPLICATION_LABEL,
+    EPOCH_ANNOTATION,
+    FENCE_NAME,
+    FENCE_NAMESPACE,
+    NEWER_EPOCH,
+    NO_EPOCH,
+    OBJECTS_FENCE,
+)
+from failover.kube.permissions import spare_roles
+from failover.kube.permissions.database_rights import database_rights
+from failover.kube.permissions.table import CLUSTER_WIDE, OF_THE_FENCE, of_workloads
+from failover.kube.workloads import scaled_objects
+from failover.model.ids import ClusterName
+from failover.model.objects import Manifest, Manifests
+from failover.model.policy import Policy, WorkloadRef
+from failover.model.rbac import GROUP, Right, handed_on
+
+ACCOUNT = "failover"
+NAMESPACE_ROLE, OBJECTS_ROLE = "failover", "failover-objects"
+"""The roles that come and go with applications: one in each of their namespaces, and one of the whole cluster."""
+READING = ("get", "list", "watch")
+CONFIDENTIAL = (["secrets"], ["configmaps"])
+LABELS = {"app.kubernetes.io/name": "failover"}
+
+
+def manifest(
+    policy: Policy,
+    *,
+    fence: bool,
+    user: str = "",
+    cluster: ClusterName | None = None,
+    manifests: Sequence[Manifests] = (),
+    list_all: bool = False,
+    plurals: Plurals | None = None,
+) -> str:
+    """YAML documents for `kubectl apply`. `user`: bind this user instead of the service account failover/failover.
+
+    `cluster`: only what the workloads need that may run there; else what all of them need. `manifests`: objects that
+    failover creates, changes and deletes. `list_all`: it may see that one of its namespaces is empty, and delete it.
+    """
+    refs = [
+        ref
+        for app in policy.applications
+        for ref in ([item.ref for item in app.workloads] if cluster is None else app.workloads_at(cluster))
+    ]
+    subject: dict[str, Any] = (
+        {"kind": "User", "name": user, "apiGroup": GROUP}
+        if user
+        else {"kind": "ServiceAccount", "name": ACCOUNT, "namespace": FENCE_NAMESPACE}
+    )
+    documents = [own_namespace()]
+    if not user:
+        documents.append(_object("v1", "ServiceAccount", ACCOUNT, FENCE_NAMESPACE))
+    objects = [objects_at(each, cluster) for each in manifests]
+    restorable = shipped_namespaces(objects) if fence else set()
+    roles = roles_for(
+        refs, objects, subject, plurals or {}, database_rights(policy, cluster), restorable=restorable
+    )
+    if fence:
+        documents += _spare_roles_policy()  # before the permissions that it confines
+    documents += roles
+    if list_all:
+        everything = _rule("*", ["*"], ["list"])
+        documents += role("ClusterRole", "failover-namespaces", "", [everything], subject)
+    documents += _fence_rights(subject)
+    if fence:
+        documents += fence_policy()
+    text = "---\n".join(yaml.safe_dump(item, sort_keys=False) for item in documents)
+    namespaces = [item["metadata"]["namespace"] for item in roles if item["kind"] == "Role"]
+    return _heading(namespaces, restorable) + text
+
+
+def _heading(namespaces: Sequence[str], restorable: Collection[str]) -> str:
+    lines = {
+        "These namespaces must exist": [name for name in namespaces if name not in restorable],
+        "A deploy creates these namespaces, so ignore NotFound for them": [
+            name for name in namespaces if name in restorable
+        ],
+    }
+    return "".join(f"# {text}: {', '.join(names)}\n" for text, names in lines.items() if names)
+
+
+def shipped_namespaces(applications: Iterable[Iterable[Manifest]]) -> set[str]:
+    """The namespaces that the manifests create."""
+    return {
+        item.ref.name
+        for each in applications
+        for item in each
+        if (item.ref.group, item.ref.kind) == ("", "Namespace")
+    }
+
+
+def objects_at(manifests: Manifests, cluster: ClusterName | None) -> list[Manifest]:
+    """An application's objects with the bodies that a cluster gets; for None with every body that any cluster gets."""
+    if cluster is None:
+        return [
+            replace(item, body=body)
+            for item in manifests.objects
+            for body in dict.fromkeys((item.body, *(body for _, body in item.varied)))
+        ]
+    held = manifests.objects if cluster in manifests.clusters else ()
+    return [replace(item, body=item.body_at(cluster)) if item.varied else item for item in held]
+
+
+def roles_for(
+    workloads: Iterable[WorkloadRef],
+    applications: Sequence[Sequence[Manifest]],
+    subject: dict[str, Any],
+    plurals: Plurals,
+    named: Sequence[Right] = (),
+    *,
+    restorable: Collection[str] = (),
+) -> list[dict[str, Any]]:
+    """The roles and bindings for scaling these workloads, and for keeping the objects of these applications. `named`: further rights.
+
+    Permissions lie in a Role in the namespace of their objects. `restorable`: namespaces whose Role also gets a spare role.
+    The kinds in a namespace that the manifests create can be read everywhere, except Secrets and ConfigMaps, so that the
+    inventory stays readable after that namespace was deleted.
+    """
+    objects = [item for each in applications for item in each]
+    refs = sorted({*workloads, *(ref for item in objects if (ref := item.ref.workload) is not None)}, key=str)
+    handed = {name: [rule.document() for rule in rules] for name, rules in handed_on(applications).items()}
+
+    def rules_in(namespaces: Collection[str], *, everywhere: bool) -> list[dict[str, Any]]:
+        inside = [item for item in objects if item.ref.namespace in namespaces]
+        rules = [
+            row.rule().document()
+            for row in of_workloads([ref for ref in refs if ref.namespace in namespaces])
+        ]
+        rules += _named_rules(right for right in named if right[4] in namespaces)
+        return rules + object_rules(inside, {**plurals, **defined_plurals(objects)}, everywhere=everywhere)
+
+    documents = role("ClusterRole", "failover", "", [row.rule().document() for row in CLUSTER_WIDE], subject)
+    namespaces = {ref.namespace for ref in refs} | {item.ref.namespace for item in objects}
+    namespaces |= {right[4] for right in named}
+    binding_rights: list[Right] = []
+    for namespace in sorted(namespaces - {""}):
+        rules = rules_in({namespace}, everywhere=False) + handed.get(namespace, [])
+        documents += role("Role", NAMESPACE_ROLE, namespace, rules, subject)
+        if namespace in restorable:
+            documents.append(
+                _object(f"{GROUP}/v1", "ClusterRole", spare_roles.name_for(namespace), rules=rules)
+            )
+            binding_rights += spare_roles.binding_rights(namespace)
+    rules = rules_in({""}, everywhere=True) + handed.get("", []) + _named_rules(binding_rights)
+    rules += [
+        {**rule, "verbs": [verb for verb in rule["verbs"] if verb in READING]}
+        for rule in rules_in(shipped_namespaces(applications), everywhere=True)
+        if rule["resources"] not in CONFIDENTIAL
+    ]
+    rules = [rule for rule in rules if rule["verbs"]]
+    return documents + (role("ClusterRole", OBJECTS_ROLE, "", rules, subject) if rules else [])
+
+
+def namespaces_elsewhere(policy: Policy) -> dict[str, tuple[ClusterName, ...]]:
+    """Namespaces of workloads and databases that not every cluster may run, with the clusters that need them."""
+    found: dict[str, set[ClusterName]] = {}
+    for app in policy.applications:
+        for workload in app.workloads:
+            found.setdefault(workload.ref.namespace, set()).update(
+                rule.cluster for rule in workload.placement
+            )
+    for member in (one for database in policy.databases for one in database.members if one.namespace):
+        found.setdefault(member.namespace, set()).add(member.cluster)
+    every = {entry.name for entry in policy.fleet.clusters}
+    return {name: tuple(sorted(clusters)) for name, clusters in sorted(found.items()) if clusters < every}
+
+
+def _object(version: str, kind: str, name: str, namespace: str = "", **rest: Any) -> dict[str, Any]:
+    metadata: dict[str, Any] = {"name": name, "labels": dict(LABELS)}
+    if namespace:
+        metadata["namespace"] = namespace
+    return {"apiVersion": version, "kind": kind, "metadata": metadata, **rest}
+
+
+def own_namespace() -> dict[str, Any]:
+    """The namespace of everything that failover needs for itself."""
+    return _object("v1", "Namespace", FENCE_NAMESPACE)
+
+
+def _rule(
+    groups: str, resources: list[str], verbs: list[str], names: list[str] | None = None
+) -> dict[str, Any]:
+    rule: dict[str, Any] = {"apiGroups": [groups], "resources": resources, "verbs": verbs}
+    if names:
+        rule["resourceNames"] = names
+    return rule
+
+
+def _binding(kind: str, name: str, namespace: str, subject: dict[str, Any]) -> dict[str, Any]:
+    reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": name}
+    return _object(
+        "rbac.authorization.k8s.io/v1",
+        f"{kind}Binding",
+        name,
+        namespace,
+        roleRef=reference,
+        subjects=[subject],
+    )
+
+
+def spare_binding(namespace: str, user: str) -> dict[str, Any]:
+    """The RoleBinding by which the controller takes the spare role of a namespace."""
+    subject = {"kind": "User", "name": user, "apiGroup": GROUP}
+    return _binding("ClusterRole", spare_roles.name_for(namespace), namespace, subject) | {
+        "kind": "RoleBinding"
+    }
+
+
+def _spare_roles_policy() -> list[dict[str, Any]]:
+    version, name = spare_roles.ADMISSION, spare_roles.POLICY
+    binding = {"policyName": name, "validationActions": ["Deny"]}
+    return [
+        _object(version, "ValidatingAdmissionPolicy", name, spec=spare_roles.policy_spec()),
+        _object(version, "ValidatingAdmissionPolicyBinding", name, spec=binding),
+    ]
+
+
+def role(
+    kind: str, name: str, namespace: str, rules: list[dict[str, Any]], subject: dict[str, Any]
+) -> list[dict[str, Any]]:
+    """A role and its binding."""
+    role = _object("rbac.authorization.k8s.io/v1", kind, name, namespace, rules=rules)
+    return [role, _binding(kind, name, namespace, subject)]
+
+
+def _named_rules(rights: Iterable[Right]) -> list[dict[str, Any]]:
+    """One rule for the objects of a kind that have the same verbs."""
+    verbs: dict[tuple[str, str, str], dict[str, None]] = {}
+    for verb, group, resource, subresource, _, name in rights:
+        verbs.setdefault((group, f"{resource}/{subresource}".rstrip("/"), name), {})[verb] = None
+    names: dict[tuple[str, str, tuple[str, ...]], list[str]] = {}
+    for (group, resource, name), some in verbs.items():
+        names.setdefault((group, resource, tuple(some)), []).append(name)
+    return [_rule(group, [resource], list(some), named) for (group, resource, some), named in names.items()]
+
+
+def _fence_rights(subject: dict[str, Any]) -> list[dict[str, Any]]:
+    """The fence ConfigMap and the right to change it; the account's right to renew its token. The ConfigMap is created here because RBAC cannot limit `create` by name.
+
+    It holds no epoch: applying the manifest again must not lower a fence that was raised since.
+    """
+    rules = [OF_THE_FENCE.rule().document()]
+    if subject["kind"] == "ServiceAccount":
+        # Else cron would need an administrator's credentials beside the controller.
+        rules.append(_rule("", ["serviceaccounts/token"], ["create"], [ACCOUNT]))
+    fence = _object("v1", "ConfigMap", FENCE_NAME, FENCE_NAMESPACE)
+    return [fence, *role("Role", "failover-fence", FENCE_NAMESPACE, rules, subject)]
+
+
+def fence_policy() -> list[dict[str, Any]]:
+    """Two admission policies and their bindings. They refuse our own writes with an older epoch, and no other writes.
+
+    A write of ours without an epoch is refused whatever the ConfigMap says: `validate --live` proves by it that the
+    policy is in force.
+    """
+    return [*_scaling_fence(), *_objects_fence()]
+
+
+def _scaling_fence() -> list[dict[str, Any]]:
+    """Judges changes of replicas, restarts, schedules, and the roles and fences of databases. Their field manager names the epoch."""
+    ours = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
+    number = "request.options.fieldManager.matches('^failover-e[0-9]+$')"
+    scales = _resources("*", "*", ["UPDATE"], ["*/scale"])
+    of_keda = _resources(scaled_objects.GROUP, "*", ["UPDATE"], [scaled_objects.PLURAL, "scaledjobs"])
+    rollouts = _resources("argoproj.io", "*", ["UPDATE"], ["rollouts"])
+    schedules = _resources("batch", "v1", ["UPDATE"], ["cronjobs", "cronjobs/status"])
+    autoscalers = _resources("autoscaling", "v2", ["UPDATE"], ["horizontalpodautoscalers"])
+    workloads = _resources("apps", "v1", ["UPDATE"], ["deployments", "statefulsets"])
+    members = _resources(database_roles.GROUP, "v1", ["UPDATE"], [database_roles.PLURAL])
+    return _policy(
+        FENCE_NAME,
+        ours=ours,
+        matching={"resourceRules": [scales, autoscalers, of_keda, workloads, rollouts, schedules, members]},
+        number=number,
+        epoch="request.options.fieldManager.substring(10)",
+    )
+
+
+def _objects_fence() -> list[dict[str, Any]]:
+    """Judges objects that are applied. An annotation names the epoch; only a dry run may leave it out."""
+    annotated = f"has(object.metadata.annotations) && '{EPOCH_ANNOTATION}' in object.metadata.annotations"
+    labelled = {"matchExpressions": [{"key": APPLICATION_LABEL, "operator": "Exists"}]}
+    return _policy(
+        OBJECTS_FENCE,
+        ours=f"has(request.options.fieldManager) && request.options.fieldManager == '{MANAGER}'",
+        matching={
+            "resourceRules": [_resources("*", "*", ["CREATE", "UPDATE"], ["*"])],
+            "objectSelector": labelled,
+        },
+        variables=[
+            {
+                "name": "epoch",
+                "expression": f"{annotated} ? string(object.metadata.annotations['{EPOCH_ANNOTATION}']) : ''",
+            },
+            {"name": "tried", "expression": "has(request.dryRun) && request.dryRun && variables.epoch == ''"},
+        ],
+        number="variables.tried || variables.epoch.matches('^[0-9]+$')",
+        passes="variables.tried",
+        epoch="variables.epoch",
+    )
+
+
+def _resources(group: str, version: str, operations: list[str], resources: list[str]) -> dict[str, Any]:
+    return {
+        "apiGroups": [group],
+        "apiVersions": [version],
+        "operations": operations,
+        "resources": resources,
+    }
+
+
+def _policy(
+    name: str,
+    *,
+    ours: str,
+    matching: dict[str, Any],
+    number: str,
+    epoch: str,
+    passes: str = "false",
+    variables: Sequence[dict[str, str]] = (),
+) -> list[dict[str, Any]]:
+    """An admission policy and its binding, from expressions in CEL.
+
+    `ours`: the write is ours. `number`: it names an epoch. `epoch`: that number as text. `passes`: it need not.
+
+    `parameterNotFoundAction: Allow`: with Deny, everybody's matching writes would be refused once the ConfigMap is gone.
+    """
+    never = f"!({number}) || {passes} || !has(params.data) || !('epoch' in params.data)"
+    spec = {
+        "failurePolicy": "Fail",
+        "paramKind": {"apiVersion": "v1", "kind": "ConfigMap"},
+        "matchConstraints": matching,
+        "matchConditions": [{"name": "ours", "expression": ours}],
+        **({"variables": list(variables)} if variables else {}),
+        "validations": [
+            {"expression": number, "message": NO_EPOCH},
+            {"expression": f"{never} || int({epoch}) >= int(params.data.epoch)", "message": NEWER_EPOCH},
+        ],
+    }
+    binding = {
+        "policyName": name,
+        "validationActions": ["Deny"],
+        "paramRef": {"name": FENCE_NAME, "namespace": FENCE_NAMESPACE, "parameterNotFoundAction": "Allow"},
+    }
+    version = "admissionregistration.k8s.io/v1"
+    return [
+        _object(version, "ValidatingAdmissionPolicy", name, spec=spec),
+        _object(version, "ValidatingAdmissionPolicyBinding", name, spec=binding),
+    ]

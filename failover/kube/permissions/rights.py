@@ -1,0 +1,200 @@
+"""`validate --live` for clusters: checks every right that a failover needs, by access reviews and dry runs."""
+
+from collections.abc import Iterable, Sequence
+from enum import StrEnum
+
+from failover.kube.connection.responses import FenceUnreadable
+from failover.kube.connection.transport import Transport
+from failover.kube.fence import FENCE_NAME
+from failover.kube.permissions.access import GrantedPermissions, in_words, words_of
+from failover.kube.permissions.table import helpful_rights, needed_rights
+from failover.kube.reading.reader import Reader
+from failover.kube.workloads.argo_rollouts import holder_of
+from failover.kube.workloads.objects import object_path, path_of_autoscaler
+from failover.kube.workloads.scaled_objects import KIND
+from failover.model.autoscaler_names import limit_fields
+from failover.model.errors import Conflict, FencedOff, TargetError
+from failover.model.ids import ClusterName
+from failover.model.inventory import RightProblem, WorkloadState
+from failover.model.policy import WorkloadRef
+from failover.model.ports import Clock
+from failover.model.rbac import MissingRights, Right
+
+MERGE = "application/merge-patch+json"
+NO_DRY_RUN = "does not support dry run"
+"""What the API server says of a webhook that would act on a dry run."""
+NO_NUMBER = "failover-eproof"
+"""A field manager that the admission policy refuses whatever the epoch is."""
+FENCE_READ_WITHIN_S = 5
+"""An API server reads a raised epoch within some 50 ms. A busy one may take longer."""
+
+
+class FenceProof(StrEnum):
+    """What dry runs say of the admission policy."""
+
+    HOLDS = "holds"
+    """It refuses an older epoch than the fence's."""
+    MISSING = "missing"
+    """It judges no change."""
+    OUTDATED = "outdated"
+    """It judges changes by an older epoch than the fence's: the API server no longer follows the ConfigMap."""
+
+
+async def check_rights(
+    transport: Transport,
+    reader: Reader,
+    clock: Clock,
+    name: ClusterName,
+    workloads: Sequence[WorkloadRef],
+    *,
+    fence: bool,
+) -> tuple[RightProblem, ...]:
+    """Every missing right, missing workload and scale that a dry run refuses."""
+    problems: list[RightProblem] = []
+    access, remedy = (
+        GrantedPermissions(transport),
+        f"join it again, or apply `failover rbac --cluster {name}` there",
+    )
+    try:
+        problems += missing_rights(name, await access.lacking(needed_rights(workloads, fence=fence)), remedy)
+        if not problems:
+            for right, loss in helpful_rights(workloads).items():
+                if not await access.allows(right):
+                    sentence = f"may not {words_of(right)}, so {loss}: {remedy}"
+                    problems.append(RightProblem(target=name, sentence=sentence, warning=True))
+            states = await reader.workloads(workloads)
+            problems += await _dry_runs(transport, reader, name, states)
+            if fence:
+                problems += await _fence_problems(transport, reader, clock, name, states)
+    except TargetError as error:
+        problems.append(RightProblem(target=name, sentence=str(error).removeprefix(f"{name}: ")))
+    return tuple(problems)
+
+
+def missing_rights(name: ClusterName, rights: Iterable[Right], remedy: str) -> list[RightProblem]:
+    """One problem for each namespace in which rights are missing."""
+    return [
+        MissingRights(target=name, sentence=f"may not {what}: {remedy}", rights=what)
+        for what in in_words(rights)
+    ]
+
+
+async def _dry_runs(
+    transport: Transport, reader: Reader, name: ClusterName, states: Sequence[WorkloadState]
+) -> list[RightProblem]:
+    problems = await _template_holders(transport, name, states)
+    for state in states:
+        if not state.exists:
+            sentence = f"{state.ref} does not exist there, so this cluster cannot take its replicas; create it with 0 replicas"
+            problems.append(RightProblem(target=name, sentence=sentence, warning=True))
+            continue
+        if state.autoscaler is not None and state.autoscaler.owner:
+            sentence = (
+                f"{state.autoscaler.owner} made the autoscaler {state.autoscaler.name} of {state.ref} and may set its minimum "
+                "back: a failover then gets no more replicas there than the load asks for"
+                f"{'. Join it again, for the right to change ScaledObjects' * state.autoscaler.owner.startswith(KIND)}"
+            )
+            problems.append(RightProblem(target=name, sentence=sentence, warning=True))
+        try:
+            try:
+                await _dry_run(transport, state)
+            except Conflict:  # somebody changed it meanwhile
+                (state,) = await reader.workloads([state.ref])
+                await _dry_run(transport, state)
+        except Conflict:
+            sentence = f"{state.ref} is changed by others all the time, so a dry run cannot tell whether it may be scaled"
+            problems.append(RightProblem(target=name, sentence=sentence, warning=True))
+        except TargetError as error:
+            untried = NO_DRY_RUN in str(error)
+            sentence = f"{'cannot try' if untried else 'refuses'} to scale {state.ref}: {error}"
+            problems.append(RightProblem(target=name, sentence=sentence, warning=untried))
+    return problems
+
+
+async def _template_holders(
+    transport: Transport, name: ClusterName, states: Sequence[WorkloadState]
+) -> list[RightProblem]:
+    """Workloads that only hold the template of a Rollout among them."""
+    problems = []
+    for rollout in (one.ref for one in states if one.exists and one.ref.is_rollout):
+        holder = holder_of(await transport.get(object_path(rollout)))
+        for ref in (one.ref for one in states if one.ref.namespace == rollout.namespace):
+            if (ref.object_kind, ref.name) == holder:
+                sentence = f"{ref} only holds the template of {rollout}: take it out of `workloads`"
+                problems.append(RightProblem(target=name, sentence=sentence))
+    return problems
+
+
+async def _dry_run(transport: Transport, state: WorkloadState) -> None:
+    """Set the number that a failover would change to its present value, without effect."""
+    path, spec = f"{object_path(state.ref)}/scale", {"replicas": state.wanted}
+    if state.autoscaler is not None:
+        path = path_of_autoscaler(state.ref.namespace, state.autoscaler.name)
+        spec = {limit_fields(state.autoscaler.name)[0]: state.autoscaler.min_replicas}
+    await transport.send(
+        "PATCH", f"{path}?dryRun=All&fieldManager=failover-check", {"spec": spec}, content_type=MERGE
+    )
+
+
+async def _fence_problems(
+    transport: Transport, reader: Reader, clock: Clock, name: ClusterName, states: Sequence[WorkloadState]
+) -> list[RightProblem]:
+    remedy = f"apply `failover rbac --fence --cluster {name}` there, or set `fence: best-effort`"
+    if await reader.fence_epoch() is None:
+        return [
+            RightProblem(target=name, sentence=f"has no valid {FENCE_NAME} ConfigMap: {remedy}"),
+        ]
+    existing = next((state.ref for state in states if state.exists), None)
+    proof = await prove_fence(transport, reader, clock, existing) if existing is not None else None
+    causes = {
+        FenceProof.MISSING: f"its admission policy {FENCE_NAME} is missing or out of date; {remedy}",
+        FenceProof.OUTDATED: (
+            f"its API server no longer reads the ConfigMap {FENCE_NAME}, as happens after the admission policy or its "
+            "binding was deleted; restart the API server, or set `fence: best-effort`"
+        ),
+    }
+    if proof not in causes:
+        return []
+    sentence = f"does not refuse a controller that no longer leads: {causes[proof]}"
+    return [RightProblem(target=name, sentence=sentence)]
+
+
+async def prove_fence(
+    transport: Transport, reader: Reader, clock: Clock, ref: WorkloadRef
+) -> FenceProof | None:
+    """Whether the admission policy would refuse a change of this object by an earlier leader; None if that cannot be told.
+
+    A policy may be in force and still compare with an old epoch: an API server stops to follow the ConfigMaps of
+    policies for good as soon as no bound policy uses one (kubernetes/kubernetes#130887). So the proof is a refusal of
+    the epoch before the fence's. A fence that was never raised refuses no epoch yet.
+    """
+    in_force = await _is_refused(transport, ref, NO_NUMBER)
+    if in_force is not True:
+        return FenceProof.MISSING if in_force is False else None
+    try:
+        epoch = await reader.fence_epoch()
+    except TargetError:
+        return None
+    if not epoch:
+        return FenceProof.HOLDS
+    for _ in range(FENCE_READ_WITHIN_S):
+        refused = await _is_refused(transport, ref, f"failover-e{epoch - 1}")
+        if refused is not False:
+            return FenceProof.HOLDS if refused else None
+        await clock.sleep(1.0)
+    return FenceProof.OUTDATED
+
+
+async def _is_refused(transport: Transport, ref: WorkloadRef, manager: str) -> bool | None:
+    """Whether the admission policy refuses this field manager; None if that cannot be told.
+
+    A dry run without any change: only the policy objects to that.
+    """
+    path = f"{object_path(ref)}/scale?dryRun=All&fieldManager={manager}"
+    try:
+        await transport.send("PATCH", path, {}, content_type=MERGE)
+    except (FenceUnreadable, FencedOff):
+        return True
+    except TargetError:
+        return None
+    return False

@@ -1,0 +1,112 @@
+"""The permissions that the controller has in every cluster. `failover rbac` and `join` grant these rows, and `validate --live` checks them.
+
+Permissions for an application's manifests and for databases follow from those, in `kube/apply/rights.py` and `kube/permissions/database_rights.py`.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
+from failover.kube.workloads import scaled_objects
+from failover.model.policy import WorkloadRef
+from failover.model.rbac import RbacRule, Right
+
+STATUS_MAP = "cluster-autoscaler-status"
+
+
+@dataclass(frozen=True, slots=True)
+class PermissionRow:
+    """One RBAC rule. Resources and verbs are separated by spaces."""
+
+    group: str
+    resources: str
+    required: str = ""
+    """Without these verbs a failover cannot work: `validate --live` reports an error."""
+    optional: str = ""
+    otherwise: str = ""
+    """The warning for a missing optional verb. Without one the verb is not checked, because few clusters need it."""
+    names: tuple[str, ...] = ()
+
+    def rule(self, verbs: str | None = None) -> RbacRule:
+        """By default with all verbs."""
+        chosen = f"{self.required} {self.optional}" if verbs is None else verbs
+        return RbacRule(
+            groups=(self.group,),
+            resources=tuple(self.resources.split()),
+            verbs=tuple(chosen.split()),
+            names=self.names,
+        )
+
+
+CLUSTER_WIDE = (
+    PermissionRow(
+        "",
+        "nodes pods",
+        required="list",
+        optional="watch",
+        otherwise="the controller lists all of them again and again",
+    ),
+    PermissionRow(
+        "",
+        "resourcequotas limitranges",
+        optional="list",
+        otherwise="a plan may give it replicas that a quota refuses",
+    ),
+    PermissionRow("metrics.k8s.io", "nodes", optional="list"),
+    PermissionRow("", "namespaces", required="get", names=("kube-system",)),  # its UID identifies the cluster
+    PermissionRow("karpenter.sh", "nodepools", optional="list"),  # the limits of node autoscalers
+    PermissionRow("", "configmaps", optional="list", names=(STATUS_MAP,)),
+)
+OF_THE_FENCE = PermissionRow("", "configmaps", required="get patch", names=(FENCE_NAME,))
+
+
+def of_workloads(refs: Sequence[WorkloadRef]) -> Iterator[PermissionRow]:
+    """The rows for the workloads of one namespace."""
+    if not refs:
+        return
+    for group in sorted({ref.api.group for ref in refs}):
+        plurals = sorted({ref.api.plural for ref in refs if ref.api.group == group})
+        polls = "a run that waits for replicas there asks every second"
+        yield PermissionRow(group, " ".join(plurals), required="get list", optional="watch", otherwise=polls)
+        for plural in plurals:
+            names = sorted(ref.name for ref in refs if (ref.api.group, ref.api.plural) == (group, plural))
+            yield PermissionRow(group, f"{plural}/scale", required="patch", names=tuple(names))
+    if any(ref.is_rollout for ref in refs):  # for the template of a `workloadRef`
+        yield PermissionRow("apps", "deployments", optional="get")
+    yield PermissionRow("autoscaling", "horizontalpodautoscalers", required="get list patch")
+    yield PermissionRow(scaled_objects.GROUP, scaled_objects.PLURAL, optional="get list patch")
+    services = (
+        "failover cannot tell which pods a Service selects, such as those that answer the cluster's probe"
+    )
+    yield PermissionRow("", "services", optional="list", otherwise=services)
+    yield PermissionRow("", "events", required="create")
+    claims = "its workloads with volume claims count as single writers, which automation does not move"
+    if all(ref.object_kind == "StatefulSet" for ref in refs):
+        claims = ""
+    yield PermissionRow("", "persistentvolumeclaims", optional="get", otherwise=claims)
+
+
+def needed_rights(workloads: Sequence[WorkloadRef], *, fence: bool) -> tuple[Right, ...]:
+    """Every required permission in a cluster, once each."""
+    rows = [*_rows(workloads), *([(FENCE_NAMESPACE, OF_THE_FENCE)] if fence else [])]
+    return tuple(
+        dict.fromkeys(right for namespace, row in rows for right in row.rule(row.required).rights(namespace))
+    )
+
+
+def helpful_rights(workloads: Sequence[WorkloadRef]) -> dict[Right, str]:
+    """The optional permissions that are checked, each with the consequence of its absence."""
+    return {
+        right: row.otherwise
+        for namespace, row in _rows(workloads)
+        if row.otherwise
+        for right in row.rule(row.optional).rights(namespace)
+    }
+
+
+def _rows(workloads: Sequence[WorkloadRef]) -> Iterator[tuple[str, PermissionRow]]:
+    yield from (("", row) for row in CLUSTER_WIDE)
+    for namespace in dict.fromkeys(ref.namespace for ref in workloads):
+        yield from (
+            (namespace, row) for row in of_workloads([ref for ref in workloads if ref.namespace == namespace])
+        )

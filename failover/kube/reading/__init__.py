@@ -1,0 +1,1 @@
+"""Lists and watches a cluster's objects, and assembles its inventory. Nothing here changes a cluster."""

@@ -1,0 +1,297 @@
+"""Follows the nodes and the pods of one cluster: it decides when to watch, when to list, and how long to wait after a fault."""
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from contextlib import asynccontextmanager, suppress
+from random import SystemRandom
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from failover.kube.connection.responses import Forbidden
+from failover.kube.connection.transport import Transport
+from failover.kube.reading.inventory import Tables
+from failover.kube.reading.reader import Reader
+from failover.kube.reading.stream import NEVER, SHORT_WATCH_S, Stream
+from failover.kube.reading.tables import NodeTable, PodTable, TooManyPods
+from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
+from failover.model.inventory import missing_right
+from failover.model.policy import WorkloadRef
+from failover.model.ports import Clock
+from failover.model.time import doubling_s
+from failover.supervision import Report, cancel_and_wait, start_task
+
+WATCH_S = 12
+LATE_S = 4.0
+"""A proof that is older than one turn and this is overdue."""
+SMALL = 500
+"""So few pods are listed sooner than a watch brings its bookmark."""
+MISSES_MAX = 2
+"""After so many watches of one kind without a proof, it lists that kind."""
+LAG_S = 6.0
+"""A watch has not missed if it proves a read from so long before its start: another API server's cache learns of a version seconds later."""
+FIRST_TRIES_MAX = 3
+"""A first list that has failed so often waits like any other, so that it keeps no cluster from being listed again."""
+FULL_LIST_EVERY_S = 900.0
+BACK_OFF_MAX_S, TOO_MANY_S = 30.0, 300.0
+
+LISTS_MAX = 8
+
+
+class _Places:
+    def __init__(self) -> None:
+        self.free = LISTS_MAX
+        self.first: deque[asyncio.Future[None]] = deque()
+        self.others: deque[asyncio.Future[None]] = deque()
+
+    def hand_out(self) -> None:
+        while self.free and (queue := self.first or self.others):
+            if not (turn := queue.popleft()).done():  # else its waiter was cancelled
+                self.free -= 1
+                turn.set_result(None)
+
+
+_PLACES: WeakKeyDictionary[asyncio.AbstractEventLoop, _Places] = WeakKeyDictionary()
+
+
+class Follower:
+    """`interval_s`: between two proofs, as far as a watch of `WATCH_S` allows. `tell`: gets a sentence about changes that a watch has lost."""
+
+    def __init__(
+        self, transport: Transport, reader: Reader, clock: Clock, tell: Callable[[str], None], report: Report
+    ) -> None:
+        self._target, self._clock, self._tell, self._random = transport.target, clock, tell, SystemRandom()
+        self.interval_s = float(WATCH_S)
+        self._workloads: frozenset[WorkloadRef] = frozenset()
+        self.nodes = Stream(transport, reader, clock, NodeTable, self._announce)
+        self.pods = Stream(
+            transport, reader, clock, lambda: PodTable(self._target, self._workloads), self._announce
+        )
+        self._streams: tuple[Stream[Any], ...] = (self.nodes, self.pods)
+        self._uid, self._unwatched = "", ""
+        self._wanted_mono, self._failures, self._was_read = NEVER, 0, False
+        self._misses: dict[Stream[Any], int] = dict.fromkeys(self._streams, 0)
+        self._error: TargetError | None = None
+        self._held_until, self._began_mono = NEVER, clock.now().mono
+        self.full_list_at = clock.now().mono + FULL_LIST_EVERY_S * self._random.uniform(0.1, 1.0)
+        self._news, self._hurry = asyncio.Event(), asyncio.Event()
+        self._report = report
+        self._task = start_task(self._run, report, restart=True)
+
+    @property
+    def proven_mono(self) -> float:
+        return min(self.nodes.proven_mono, self.pods.proven_mono)
+
+    @property
+    def _length_s(self) -> int:
+        return max(SHORT_WATCH_S + 1, min(WATCH_S, round(self.interval_s) + 2))
+
+    @property
+    def _turn_s(self) -> float:
+        """A shorter watch is cut at its bookmark. A whole one keeps its connection."""
+        return WATCH_S if self._length_s == WATCH_S else self._length_s - 2
+
+    # -- for those who ask ---------------------------------------------------------------------------------------------
+
+    def expect(self, workloads: Sequence[WorkloadRef]) -> None:
+        """Those whose pods the next list keeps whole."""
+        self._workloads = frozenset(workloads)
+
+    async def tables(self, uid: str, workloads: Sequence[WorkloadRef], not_before: float) -> Tables:
+        """Proven at or after `not_before`, and never overdue but for the first, which may have taken long. Raises TargetError."""
+        if self._uid not in ("", uid):
+            self._begin_anew()
+        self._uid = uid
+        overdue = self._clock.now().mono - self._turn_s - LATE_S
+        wanted = max(not_before, overdue if self._was_read else self._began_mono)
+        before = self._error
+        while self.proven_mono < wanted or not self.pods.table.reading.cover(workloads):
+            if self._error is not None and (
+                self._error is not before or self._clock.now().mono < self._held_until
+            ):
+                raise self._error.with_traceback(None)
+            self._wanted_mono, self._workloads = (
+                max(self._wanted_mono, wanted),
+                self._workloads.union(workloads),
+            )
+            self._hurry.set()
+            await self._news.wait()
+        self._was_read = True
+        notes = (
+            (f"nodes and pods are listed again and again: {missing_right(self._unwatched)}",)
+            if self._unwatched
+            else ()
+        )
+        return Tables(self.nodes.table, self.pods.table, self.proven_mono, notes)
+
+    async def wait_for_proof(self, after_mono: float) -> None:
+        """Until there is a proof of about an interval later, or a fault, or that proof is overdue."""
+        wanted, before = after_mono + max(self.interval_s / 2, self.interval_s - WATCH_S / 2), self._error
+        with suppress(TimeoutError):
+            async with asyncio.timeout(max(self.interval_s, self._turn_s) + LATE_S - 1):
+                while self.proven_mono < wanted and self._error in (None, before):
+                    await self._news.wait()
+
+    async def close(self) -> None:
+        await cancel_and_wait(self._task)
+        self._fail(Unavailable(f"{self._target} was closed", target=self._target), float("inf"))
+
+    def _begin_anew(self) -> None:
+        """The address leads to another cluster: nothing that was read, or is being read, counts."""
+        for stream in self._streams:
+            stream.forget()
+        self._task.cancel()
+        self._task = start_task(self._run, self._report, restart=True)
+
+    def _announce(self) -> None:
+        self._news.set()
+        self._news = asyncio.Event()
+
+    # -- following -----------------------------------------------------------------------------------------------------
+
+    async def _run(self) -> None:
+        try:
+            while True:
+                try:
+                    await self._turn()
+                    self._error, self._failures = None, 0
+                except TargetError as error:
+                    await self._back_off(error)
+        finally:
+            if (task := asyncio.current_task()) is not None and not task.cancelling():
+                for stream in self._streams:
+                    stream.forget()
+                self._fail(
+                    Unavailable(
+                        f"{self._target}: reading its pods has met a defect; see the log", target=self._target
+                    ),
+                    0.0,
+                )
+
+    def _fail(self, error: TargetError, hold_s: float) -> None:
+        self._error, self._held_until = error, self._clock.now().mono + hold_s
+        self._announce()
+
+    async def _back_off(self, error: TargetError) -> None:
+        hold_s = (error.retry_after_s or 1.0) if isinstance(error, Throttled) else 0.0
+        if isinstance(error, TooManyPods):
+            self.pods.forget()
+            hold_s = TOO_MANY_S
+        self._failures, self._wanted_mono = self._failures + 1, NEVER
+        self._fail(error, hold_s)
+        await self._clock.sleep(min(hold_s, TOO_MANY_S))
+        pause_s = self._random.uniform(0.5, 1.0) * doubling_s(self._failures, 1.0, BACK_OFF_MAX_S)
+        await self._unless_hurried(self._clock.sleep(pause_s))
+
+    @property
+    def _is_awaited(self) -> bool:
+        return self._wanted_mono > self.proven_mono or not self.pods.table.reading.cover(self._workloads)
+
+    async def _unless_hurried(self, work: Coroutine[Any, Any, None]) -> bool:
+        """Returns whether the work has ended by itself."""
+        self._hurry.clear()
+        working, hurry = asyncio.ensure_future(work), asyncio.ensure_future(self._hurry.wait())
+        try:
+            if not (self._wanted_mono > self.proven_mono):
+                await asyncio.wait((working, hurry), return_when=asyncio.FIRST_COMPLETED)
+            return working.done() and working.result() is None
+        finally:
+            await cancel_and_wait(working, hurry)
+
+    async def _turn(self) -> None:
+        awaited, due = self._is_awaited, self._clock.now().mono >= self.full_list_at
+        small = len(self.pods.table) <= SMALL and self.pods.proven_mono > NEVER
+        everything = due or (awaited and (bool(self._unwatched) or small))
+        if not self.pods.table.reading.cover(self._workloads):
+            self.pods.version = 0
+        if listed := [
+            one for one in self._streams if everything or not one.version or self._misses[one] >= MISSES_MAX
+        ]:
+            await self._list(listed, compare=due and not awaited, alive=awaited and not self._failures)
+            self._error, self._failures = None, 0
+            self._announce()
+            if due:
+                self.full_list_at = self._clock.now().mono + FULL_LIST_EVERY_S
+        if not all(one.version for one in self._streams):
+            await self._unless_hurried(self._clock.sleep(self.interval_s))
+        elif (
+            any(self._misses.values())
+            or self._failures
+            or (awaited and not listed)
+            or (len(listed) == 1 and self._is_awaited)
+        ):
+            await self._watch(SHORT_WATCH_S)
+        elif not self._is_awaited:
+            await self._unless_hurried(self._watch(self._length_s))
+
+    async def _list(self, streams: Sequence[Stream[Any]], *, compare: bool, alive: bool) -> None:
+        """A cluster that does not answer takes no place among the lists. One place serves both kinds, so they are alike in age."""
+        if not alive:
+            await self.nodes.ask()
+        before = [(one, one.table, one.version) for one in streams]
+        async with place_to_list(first=self.proven_mono == NEVER and self._failures < FIRST_TRIES_MAX):
+            for stream in streams:
+                await stream.list()
+                self._misses[stream] = 0
+                self._announce()
+        for stream, table, version in before:
+            if compare and version and (lost := await stream.lost_changes(table, version)):
+                self._tell(
+                    f"{self._target}: a full list differs from what the watch had told in {lost} {table.kind}; it is corrected"
+                )
+
+    async def _watch(self, length_s: int) -> None:
+        lagging = self._clock.now().mono - LAG_S
+        to_beat = {one: max(one.proven_mono, lagging) for one in self._streams}
+        parts = [
+            asyncio.ensure_future(one.watch(length_s, until_proven=length_s < WATCH_S))
+            for one in self._streams
+        ]
+        try:
+            for part in asyncio.as_completed(parts):
+                await part
+                if not all(one.version for one in self._streams):
+                    break
+            self._unwatched = ""
+        except Forbidden:
+            self._unwatched = "watch nodes and pods"
+        except (Throttled, LocalFault, TooManyPods):
+            raise
+        except TargetError:
+            if length_s == SHORT_WATCH_S:
+                await self.nodes.ask()  # tells a cut watch from a cluster that does not answer
+        finally:
+            await cancel_and_wait(*parts)
+        await self._after_watch(to_beat, length_s)
+
+    async def _after_watch(self, to_beat: dict[Stream[Any], float], length_s: int) -> None:
+        if self._unwatched:
+            self._misses = dict.fromkeys(self._streams, MISSES_MAX)
+            await self._unless_hurried(
+                self._clock.sleep(self.proven_mono + self.interval_s - self._clock.now().mono)
+            )
+            return
+        self._misses = {
+            one: 0 if one.proven_mono > to_beat[one] else count + 1 for one, count in self._misses.items()
+        }
+        if any(self._misses.values()) and length_s > SHORT_WATCH_S:
+            await self._unless_hurried(self._clock.sleep(self._random.uniform(0.1, 1.0)))
+
+
+@asynccontextmanager
+async def place_to_list(*, first: bool) -> AsyncIterator[None]:
+    """Limits the lists of nodes and pods that run at once, over all clusters. A cluster's first list goes before any repeated one.
+
+    Waits for a free place, and holds it.
+    """
+    loop = asyncio.get_running_loop()
+    places, turn = _PLACES.setdefault(loop, _Places()), loop.create_future()
+    (places.first if first else places.others).append(turn)
+    places.hand_out()
+    try:
+        await turn
+        yield
+    finally:
+        if turn.done() and not turn.cancelled():
+            places.free += 1
+            places.hand_out()

@@ -1,0 +1,43 @@
+"""Lists the workloads of one kind in one namespace, without those that no application should list."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from failover.kube.fence import APPLICATION_LABEL
+from failover.kube.reading.reader import Reader
+from failover.kube.workloads.argo_rollouts import holder_of
+from failover.kube.workloads.objects import list_path
+from failover.model.errors import Unavailable
+from failover.model.policy import WorkloadRef
+
+
+async def workloads_beside(
+    reader: Reader, cluster: str, ref: WorkloadRef, rollouts: Sequence[WorkloadRef]
+) -> frozenset[str]:
+    """The names of the workloads with the kind and namespace of `ref`, from one list of metadata. Raises TargetError.
+
+    `rollouts`: Rollouts of that namespace. A Deployment that only holds the template of one of them is left out.
+    """
+    try:
+        names = {one["name"] for one in await reader.read_metadata(list_path(ref)) if _stands_alone(one)}
+        if rollouts and not ref.is_rollout:
+            found = await reader.read_named(
+                list_path(rollouts[0]), {one.name for one in rollouts}, whole=True
+            )
+            holders = filter(None, map(holder_of, found.values()))
+            names -= {name for kind, name in holders if kind == ref.object_kind}
+    except (KeyError, TypeError, AttributeError, ValueError) as error:
+        sentence = f"{cluster}: {list_path(ref)} cannot be read ({type(error).__name__}: {error})"
+        raise Unavailable(sentence, target=cluster) from None
+    return frozenset(names)
+
+
+def _stands_alone(metadata: Mapping[str, Any]) -> bool:
+    """False for a child of another object, one that is being deleted, one that failover has deployed, and failover itself."""
+    labels = metadata.get("labels") or {}
+    return not (
+        metadata.get("ownerReferences")
+        or metadata.get("deletionTimestamp")
+        or APPLICATION_LABEL in labels
+        or labels.get("app.kubernetes.io/part-of") == "failover"
+    )

@@ -1,0 +1,142 @@
+"""Decodes pages of lists, one in each turn of the event loop.
+
+An object that does not have the expected shape is decoded by itself and reported. It never spoils its page.
+"""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+from weakref import WeakKeyDictionary
+
+from msgspec import Raw, Struct, json
+
+from failover.kube.reading.shapes import ApiShape
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+class _ListMetadata(Struct, gc=False, rename={"more": "continue", "version": "resourceVersion"}):
+    more: str | None = None
+    version: str | None = None
+
+
+class _ListOf(ApiShape, Generic[T]):
+    items: list[T] | None
+    kind: str | None = None
+    metadata: _ListMetadata | None = None
+
+    def found(self) -> list[T]:
+        """Only an empty list of metadata has `null`. Raises ValueError for any other."""
+        if self.items is None and self.kind != "PartialObjectMetadataList":
+            raise ValueError("its items are null")
+        return self.items or []
+
+
+@dataclass(frozen=True, slots=True)
+class Odd:
+    """An object of another shape: its JSON, and what is wrong."""
+
+    text: bytes
+    problem: str
+
+
+@dataclass(frozen=True, slots=True)
+class ListPage(Generic[T]):
+    """`more`: the token of the next page; "" after the last one. `version`: of the list; 0 if it is no number."""
+
+    items: list[T]
+    odd: tuple[Odd, ...]
+    more: str
+    version: int = 0
+
+
+class PageDecoder(Generic[T]):
+    """Decodes pages of one kind of objects."""
+
+    def __init__(self, kind: type[T]) -> None:
+        self._page = json.Decoder(_ListOf[kind])  # type: ignore[valid-type]
+        self._one = json.Decoder(kind)
+
+    def decode(self, text: bytes) -> ListPage[T]:
+        """Raises ValueError for text that is no list of objects."""
+        try:
+            found = self._page.decode(text)
+        except (ValueError, RecursionError):
+            return self._each(text)
+        return ListPage(found.found(), (), _more(found), _version(found))
+
+    def decode_one(self, text: Raw) -> T | Odd:
+        try:
+            return self._one.decode(text)
+        except (ValueError, RecursionError) as error:
+            return Odd(bytes(text), str(error))
+
+    def _each(self, text: bytes) -> ListPage[T]:
+        """Object by object, because at least one has another shape."""
+        try:
+            page = _RAW.decode(text)
+        except RecursionError:
+            raise ValueError("it is nested too deeply") from None
+        items, odd = [], []
+        for one in page.found():
+            if not bytes(one).startswith(b"{"):
+                raise ValueError("an item is not an object")
+            try:
+                items.append(self._one.decode(one))
+            except (ValueError, RecursionError) as error:
+                odd.append(Odd(bytes(one), str(error)))
+        return ListPage(items, tuple(odd), _more(page), _version(page))
+
+
+_RAW: json.Decoder[_ListOf[Raw]] = json.Decoder(_ListOf[Raw])
+
+
+def _more(page: _ListOf[T]) -> str:
+    return (page.metadata.more if page.metadata is not None else None) or ""
+
+
+def _version(page: _ListOf[T]) -> int:
+    return version_in(page.metadata.version if page.metadata is not None else None)
+
+
+def version_in(text: str | None) -> int:
+    """Versions of one kind of object in one cluster can be compared as numbers. 0 for any other text."""
+    return int(text) if text and text.isascii() and text.isdecimal() and len(text) < 40 else 0
+
+
+class _Turns:
+    """Who waits for a turn of one event loop. It does not hold the loop, which would then never be freed."""
+
+    def __init__(self) -> None:
+        self._waiting: deque[asyncio.Future[None]] = deque()
+
+    def add(self, turn: "asyncio.Future[None]") -> None:
+        self._waiting.append(turn)
+        if len(self._waiting) == 1:
+            asyncio.get_running_loop().call_soon(self._next)
+
+    def _next(self) -> None:
+        """Give the first one its turn. The next one gets the turn after it."""
+        turn = self._waiting.popleft()
+        if not turn.done():  # else who waited was cancelled
+            turn.set_result(None)
+        if self._waiting:
+            asyncio.get_running_loop().call_soon(self._next)
+
+
+_TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, _Turns] = WeakKeyDictionary()
+
+
+async def in_turn(work: Callable[[], R]) -> R:
+    """Do work that takes some milliseconds, one piece in each turn of the event loop.
+
+    Pages of many clusters can arrive in the same turn. Together they would hold up the probes.
+    """
+    loop = asyncio.get_running_loop()
+    turn: asyncio.Future[None] = loop.create_future()
+    _TURNS.setdefault(loop, _Turns()).add(turn)
+    await turn
+    return work()

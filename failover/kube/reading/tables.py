@@ -1,0 +1,199 @@
+"""The nodes and the pods of one cluster, with just what planning needs of each. A list fills a table, and a watch changes it."""
+
+from collections.abc import Hashable, Iterable, Iterator, Mapping
+from sys import intern
+from typing import Any, ClassVar, Protocol, TypeVar
+from urllib.parse import quote
+
+from msgspec import json
+from msgspec.structs import replace
+
+from failover.kube.capacity.nodes import ReadyNode, ready_node
+from failover.kube.capacity.pod_requests import pod_requests
+from failover.kube.reading.pages import Odd, PageDecoder
+from failover.kube.reading.shapes import Identified, Node, ObjectIdentity, PlacedPod, Pod, PodMetadata
+from failover.kube.workloads.pods import Replica, ReplicaReader
+from failover.model.errors import Unavailable
+from failover.model.policy import WorkloadRef
+from failover.model.resources import CPU, MEMORY, PODS, Resources
+
+T = TypeVar("T")
+PodRequests = tuple[tuple[str, int], ...]
+PODS_MAX = 200_000
+"""Kubernetes itself is made for 150,000."""
+EVERYTHING: PodRequests = ((CPU, 1 << 40), (MEMORY, 1 << 60), (PODS, 1 << 20))
+"""The requests of a pod that cannot be read: its node then counts as full."""
+DONE = ("Succeeded", "Failed")
+"""Phases of pods that hold nothing of their node any more."""
+
+_IDENTIFIED, _PLACED = json.Decoder(Identified), json.Decoder(PlacedPod)
+
+
+class TooManyPods(Unavailable):
+    """The cluster is unreadable, never empty."""
+
+
+class ObjectTable(Protocol[T]):
+    """`selector`: the part of a query that leaves out objects of no interest."""
+
+    kind: ClassVar[str]
+    selector: ClassVar[str]
+    decoder: PageDecoder[T]
+
+    def put(self, item: T | Odd, *, gone: bool = False) -> None: ...
+    def contents(self) -> Mapping[Any, Any]: ...
+    def __len__(self) -> int: ...
+
+
+def differences(one: ObjectTable[T], other: ObjectTable[T]) -> int:
+    """The number of objects that two tables do not have alike."""
+    ours, theirs = one.contents(), other.contents()
+    return sum(ours.get(key, one) != theirs.get(key, other) for key in ours.keys() | theirs.keys())
+
+
+class NodeTable:
+    """By name: a node that takes pods, None for one that takes none, or why it cannot be read."""
+
+    kind: ClassVar[str] = "nodes"
+    selector: ClassVar[str] = ""
+    decoder = PageDecoder(Node)
+
+    def __init__(self) -> None:
+        self._nodes: dict[str, ReadyNode | str | None] = {}
+
+    def put(self, item: Node | Odd, *, gone: bool = False) -> None:
+        name = intern((_identity(item).name or "?") if isinstance(item, Odd) else item.metadata.name)
+        if gone:
+            self._nodes.pop(name, None)
+            return
+        try:
+            self._nodes[name] = item.problem if isinstance(item, Odd) else ready_node(item)
+        except (KeyError, ValueError) as error:
+            self._nodes[name] = str(error)
+
+    def ready(self) -> dict[str, ReadyNode]:
+        return {name: one for name, one in self._nodes.items() if isinstance(one, ReadyNode)}
+
+    def odd(self) -> list[str]:
+        return [
+            f"node {name} cannot be read ({one}) and counts as no capacity"
+            for name, one in self._nodes.items()
+            if isinstance(one, str)
+        ]
+
+    def contents(self) -> Mapping[str, object]:
+        return self._nodes
+
+    def __len__(self) -> int:
+        return len(self._nodes)
+
+
+class PodTable:
+    """Each pod's node and requests, their sums for each node, and more of the pods of some workloads.
+
+    A pod holds its place until it is gone, also while it terminates. `put` raises TooManyPods.
+    """
+
+    kind: ClassVar[str] = "pods"
+    selector: ClassVar[str] = "&fieldSelector=" + quote(",".join(f"status.phase!={phase}" for phase in DONE))
+    decoder = PageDecoder(Pod)
+
+    def __init__(self, cluster: str, workloads: Iterable[WorkloadRef]) -> None:
+        self._cluster, self.reading = cluster, ReplicaReader(workloads)
+        self._pods: dict[Hashable, tuple[str, PodRequests]] = {}
+        self._replicas: dict[Hashable, Replica] = {}
+        self._odd: dict[Hashable, str] = {}
+        self._requests: dict[PodRequests, PodRequests] = {}
+        self._sums: dict[str, dict[str, int]] = {}
+
+    def put(self, item: Pod | Odd, *, gone: bool = False) -> None:
+        key = _key(_identity(item) if isinstance(item, Odd) else item.metadata)
+        if (old := self._pods.pop(key, None)) is not None:
+            self._count(*old, -1)
+            self._replicas.pop(key, None)
+            self._odd.pop(key, None)
+        if gone or (not isinstance(item, Odd) and item.status is not None and item.status.phase in DONE):
+            return
+        if len(self._pods) >= PODS_MAX:
+            raise TooManyPods(
+                f"{self._cluster} has more than {PODS_MAX:,} pods, which failover does not read",
+                target=self._cluster,
+            )
+        self._pods[key] = row = self._odd_row(key, item) if isinstance(item, Odd) else self._row(key, item)
+        self._count(*row, 1)
+
+    def _row(self, key: Hashable, pod: Pod) -> tuple[str, PodRequests]:
+        if (replica := self.reading.of(pod)) is not None:
+            self._replicas[key] = replica
+        if pod.spec is None or not (node := pod.spec.node_name):
+            return "", ()
+        try:
+            requests = tuple(pod_requests(pod.spec).items())
+        except ValueError as error:
+            return self._filling(key, node, error)
+        return intern(node), self._requests.setdefault(requests, requests)
+
+    def _odd_row(self, key: Hashable, odd: Odd) -> tuple[str, PodRequests]:
+        try:
+            spec = _PLACED.decode(odd.text).spec
+        except (ValueError, RecursionError):
+            self._odd[key] = (
+                f"a pod cannot be read ({odd.problem}), so its node may have less room than it seems"
+            )
+            return "", ()
+        return (
+            self._filling(key, spec.node_name, odd.problem)
+            if spec is not None and spec.node_name
+            else ("", ())
+        )
+
+    def _filling(self, key: Hashable, node: str, problem: object) -> tuple[str, PodRequests]:
+        self._odd[key] = f"a pod on {node} cannot be read ({problem}), so the node counts as full"
+        return node, EVERYTHING
+
+    def _count(self, node: str, requests: PodRequests, sign: int) -> None:
+        if not node:
+            return
+        sums = self._sums.setdefault(node, {})
+        for name, amount in requests:
+            sums[name] = sums.get(name, 0) + sign * amount
+            if not sums[name]:
+                del sums[name]
+        if not sums:
+            del self._sums[node]
+
+    def used(self) -> dict[str, Resources]:
+        """The summed requests of the pods on each node."""
+        return {node: Resources.of(sums) for node, sums in self._sums.items()}
+
+    def replicas(self) -> Iterator[tuple[str, Replica]]:
+        """Each with its node."""
+        return ((self._pods[key][0], one) for key, one in self._replicas.items())
+
+    def odd(self) -> list[str]:
+        return list(self._odd.values())
+
+    def contents(self) -> Mapping[Hashable, object]:
+        """Of a template only the labels: its raw JSON has the spacing of whatever passed it on."""
+        replicas = {
+            key: (replace(one, template=None), one.template and one.template.labels)
+            for key, one in self._replicas.items()
+        }
+        return {key: (node, sorted(asked), replicas.get(key)) for key, (node, asked) in self._pods.items()}
+
+    def __len__(self) -> int:
+        return len(self._pods)
+
+
+def _identity(odd: Odd) -> ObjectIdentity:
+    try:
+        return _IDENTIFIED.decode(odd.text).metadata or ObjectIdentity()
+    except (ValueError, RecursionError):
+        return ObjectIdentity()
+
+
+def _key(metadata: ObjectIdentity | PodMetadata | None) -> Hashable:
+    """64 bits instead of the UID's 36 characters. A pod that names itself in no way is like no other."""
+    if metadata is None or not (metadata.uid or metadata.name):
+        return object()
+    return hash(metadata.uid or (metadata.namespace, metadata.name))

@@ -1,0 +1,83 @@
+"""Reads Argo Rollouts, and knows the fields of a Rollout and its Services that Argo's controller writes.
+
+Nothing here promotes or aborts.
+"""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from failover.kube.capacity.quantities import quantity
+
+CONTROLLER = "rollouts-controller"
+"""Its field manager. It writes a Rollout back whole, and so comes to own each value that it spells another way."""
+POD_HASH = "rollouts-pod-template-hash"
+TEMPLATE_HOLDERS = {
+    "Deployment": "/apis/apps/v1/namespaces/{}/deployments/{}",
+    "ReplicaSet": "/apis/apps/v1/namespaces/{}/replicasets/{}",
+    "PodTemplate": "/api/v1/namespaces/{}/podtemplates/{}",
+}
+HOLDER_UNSEEN = "holderUnseen"
+"""A key that `with_template` adds to the status."""
+
+Item = Mapping[str, Any]
+
+
+def holder_of(rollout: Item) -> tuple[str, str] | None:
+    """Kind and name of the object of its `workloadRef`."""
+    found = (rollout.get("spec") or {}).get("workloadRef")
+    return (str(found.get("kind")), str(found.get("name"))) if isinstance(found, dict) else None
+
+
+def holder_path(rollout: Item) -> str:
+    """ "" for a Rollout with a template of its own."""
+    kind, name = holder_of(rollout) or ("", "")
+    return TEMPLATE_HOLDERS.get(kind, "").format(rollout["metadata"]["namespace"], name)
+
+
+def with_template(rollout: Item, holder: Item) -> dict[str, Any]:
+    """The Rollout with the template and the selector of its `workloadRef`."""
+    held, status = holder.get("spec") or holder, rollout.get("status") or {}
+    spec = {"selector": held.get("selector"), **rollout["spec"], "template": held.get("template")}
+    unseen = str(status.get("workloadObservedGeneration")) != str(holder["metadata"].get("generation"))
+    return {**rollout, "spec": spec, "status": {**status, HOLDER_UNSEEN: unseen}}
+
+
+def is_unpromoted(rollout: Item) -> bool:
+    """Whether its template is not its stable version. One whose controller has yet to see a change may be."""
+    status = rollout.get("status") or {}
+    return bool(status.get("stableRS")) and status.get("stableRS") != status.get("currentPodHash")
+
+
+def is_restarting(rollout: Item) -> bool:
+    asked = (rollout.get("spec") or {}).get("restartAt")
+    return bool(asked) and asked != (rollout.get("status") or {}).get("restartedAt")
+
+
+def with_live_hash(service: dict[str, Any], live: Item) -> dict[str, Any]:
+    """The body of a Service, with the version that the controller has put into its selector."""
+    version = ((live.get("spec") or {}).get("selector") or {}).get(POD_HASH)
+    spec = service["spec"]
+    if version is None or not isinstance(spec.get("selector"), dict):
+        return service
+    return {**service, "spec": {**spec, "selector": {**spec["selector"], POD_HASH: version}}}
+
+
+def as_controller_reads(rollout: Item) -> dict[str, Any]:
+    """The Rollout, or a ScaledJob, in a form in which the controller's spelling equals the manifest's."""
+    return {**rollout, "spec": _respelled(rollout.get("spec") or {}, quantities=False)}
+
+
+def _respelled(node: Any, *, quantities: bool) -> Any:
+    """Go leaves out zero values, and writes `0.1` as `100m`."""
+    if isinstance(node, list):
+        return [_respelled(one, quantities=quantities) for one in node]
+    if isinstance(node, dict):
+        found = {
+            key: _respelled(one, quantities=quantities or key in ("resources", "sizeLimit", "divisor"))
+            for key, one in node.items()
+        }
+        return {key: one for key, one in found.items() if one or key == "pause"}
+    with suppress(ValueError, ArithmeticError):
+        return f"{quantity(node).normalize():f}" if quantities else node
+    return node

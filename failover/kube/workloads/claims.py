@@ -1,0 +1,81 @@
+"""Finds workloads whose volumes only one node may write. They count as single writers unless the policy says otherwise.
+
+Of a stopped workload it also finds whether its volumes are in this cluster.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from failover.kube.connection.responses import NoSuchPath
+from failover.kube.connection.transport import Transport
+from failover.kube.reading.questions import Questions
+from failover.model.errors import NotFound
+from failover.model.inventory import WorkloadState
+from failover.model.ports import Clock
+
+ONE_NODE = frozenset({"ReadWriteOnce", "ReadWriteOncePod"})
+MANY_NODES = "ReadWriteMany"
+KEPT_S = 600.0
+"""How long an answer is kept. The modes of a claim never change, but a claim may be made anew."""
+AGAIN_S = 20.0
+"""How soon a claim that could not be read is asked for again."""
+
+Claim = str
+"""The path of a PersistentVolumeClaim."""
+
+
+class Claims:
+    """Access modes of a cluster's volume claims, each read once in a while."""
+
+    def __init__(self, transport: Transport, clock: Clock) -> None:
+        self._transport = transport
+        self._clock = clock
+        self._questions = Questions(transport.target)
+        self._one_node: dict[Claim, bool] = {}
+        self._bound: dict[Claim, bool] = {}
+        self._due: dict[Claim, float] = {}
+        """When to ask again, in monotonic seconds."""
+
+    async def judge(self, states: Sequence[WorkloadState]) -> tuple[WorkloadState, ...]:
+        """The states, with `single_writer` set where a claim says so.
+
+        A claim that cannot be read keeps its last answer. Without one it counts as one that only one node may write.
+        """
+        now = self._clock.now().mono
+        claims = {state.ref: _paths(state, state.claims) for state in states if not state.single_writer}
+        stopped = {
+            state.ref: _paths(state, state.first_claims or state.claims)
+            for state in states
+            if not state.wanted
+        }
+        asked = (path for some in (*claims.values(), *stopped.values()) for path in some)
+        due = {path: None for path in asked if self._due.get(path, now) <= now}
+        if due:
+            errors = await self._questions.ask({path: partial(self._read, path) for path in due})
+            self._due |= dict.fromkeys(errors, self._clock.now().mono + AGAIN_S)
+        return tuple(self._judged(one, claims.get(one.ref, ()), stopped.get(one.ref, ())) for one in states)
+
+    def _judged(self, state: WorkloadState, mounted: Sequence[Claim], own: Sequence[Claim]) -> WorkloadState:
+        if any(self._one_node.get(path, True) for path in mounted):
+            state = replace(state, single_writer=True)
+        bound = {self._bound.get(path) for path in own}
+        return replace(state, has_volumes=True in bound) if True in bound or bound == {False} else state
+
+    async def _read(self, claim: Claim) -> None:
+        try:
+            found = await self._transport.get(claim, timeout_s=self._transport.patience_s)
+        except NoSuchPath:
+            raise
+        except NotFound:
+            self._one_node[claim] = False  # no pod can start with it, so none writes
+            self._bound[claim] = False
+            return
+        modes = (found.get("spec") or {}).get("accessModes") or []
+        self._one_node[claim] = MANY_NODES not in modes and not ONE_NODE.isdisjoint(modes)
+        self._bound[claim] = (found.get("status") or {}).get("phase") != "Pending"
+        self._due[claim] = self._clock.now().mono + (KEPT_S if self._bound[claim] else AGAIN_S)
+
+
+def _paths(state: WorkloadState, names: Sequence[str]) -> list[Claim]:
+    return [f"/api/v1/namespaces/{state.ref.namespace}/persistentvolumeclaims/{name}" for name in names]

@@ -1,0 +1,133 @@
+"""Keeps clients away from a cluster where the application fails its check (I55).
+
+A planned move that would send more clients there is refused. After a loss, the cluster comes last.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.plan import RunKind
+from failover.model.policy import Application
+from failover.model.reasons import FAILING_CHECK, Refusal
+from failover.model.steps import ObjectStep, ScaleStep
+from failover.planner.fleet_view import FleetView
+from failover.planner.placement.eligibility import failing_clusters, last_resorts
+from failover.planner.records.moved_clients import moved_clients
+from failover.planner.steps.builder import ApplicationSteps
+
+CHECKED_RUNS = (RunKind.DRAIN, RunKind.FAILBACK, RunKind.REBALANCE, RunKind.SYNC, RunKind.SWITCH)
+"""The kinds of run that the rule binds. The answer to a loss cannot wait, and a deploy is how a failing check gets mended."""
+
+
+def unless_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+    """The application's part of the plan; left out if it would send more clients to a cluster that fails the check."""
+    if not fleet.snapshot.failing_checks or fleet.request.run_kind not in CHECKED_RUNS:
+        return part
+    refusal = _refusal(fleet, fleet.policy.application(part.plan.application), part)
+    return part if refusal is None or fleet.overridden(refusal) else refused_part(part, refusal)
+
+
+def refused_part(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
+    """The application's part of the plan without its changes, and with the reason."""
+    refused = replace(
+        part.plan,
+        left_out=refusal,
+        held_back=(),
+        records=(),
+        record_zones=(),
+        sheds=(),
+        objects=(),
+        replaced=0,
+        on_new_nodes=0,
+    )
+    return ApplicationSteps(plan=refused)
+
+
+def _refusal(fleet: FleetView, application: Application, part: ApplicationSteps) -> Refusal | None:
+    failing = failing_clusters(fleet, application)
+    if not failing or part.plan.left_out is not None:
+        return None
+    moved = moved_clients(part.plan.records, fleet.published)
+    harmed = moved.sent_to(
+        [name for name in failing if not _may_mend(fleet, part, name)],
+        unserved=[
+            name for name in moved.losing if name in failing or _serves_nobody(fleet, application, name)
+        ],
+    )
+    if not harmed:
+        return None
+    causes = "; ".join(f"{name}, where it fails its check: {failing[name]}" for name in harmed)
+    return Refusal(
+        code=FAILING_CHECK,
+        sentence=f"more clients of {application.name} would go to {causes}",
+        evidence=tuple(f"cluster={name}" for name in harmed),
+        application=application.name,
+        overridable=True,
+    )
+
+
+def _may_mend(fleet: FleetView, part: ApplicationSteps, cluster: ClusterName) -> bool:
+    """Whether the plan first brings objects or replicas that the cluster lacks. The run then checks it before DNS changes."""
+    restores = fleet.request.run_kind in (RunKind.FAILBACK, RunKind.SYNC)
+    for step in part.steps:
+        if isinstance(step, ObjectStep) and step.cluster == cluster:
+            return True
+        if isinstance(step, ScaleStep) and step.cluster == cluster and step.after > step.before:
+            state = fleet.state(cluster, step.workload)
+            if step.owner is None and (restores or state is None or not state.ready):
+                return True
+    return False
+
+
+def _serves_nobody(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Whether the cluster is down, or known to have no ready replica of the application."""
+    states = [fleet.state(cluster, ref) for ref in application.workloads_at(cluster)]
+    empty = bool(states) and all(state is not None and not state.ready for state in states)
+    return empty or fleet.kind(cluster).no_longer_serves
+
+
+def plan_with_failing_last(
+    fleet: FleetView,
+    concerned: tuple[Application, ...],
+    plan_jointly: Callable[[FleetView, tuple[Application, ...]], list[ApplicationSteps]],
+) -> list[ApplicationSteps]:
+    """Plans a move away from the sources, in which clusters that fail a check come last.
+
+    That order never holds up the answer to a loss. If it leaves more undone, the plan ignores the checks of the applications
+    that suffer from it, or else all checks.
+    """
+    parts = plan_jointly(fleet, concerned)
+    if not any(last_resorts(fleet, one) for one in concerned):
+        return parts
+    suffering = frozenset(part.plan.application for part in parts if any(_undone([part])))
+    for names in dict.fromkeys((suffering, frozenset(one.name for one in concerned))):
+        if fleet.unplanned and any(undone := _undone(parts)):
+            others = plan_jointly(_without_checks(fleet, names), concerned)
+            parts = others if _undone(others) < undone else parts
+    return [_with_last_resorts(fleet, part) for part in parts]
+
+
+def _without_checks(fleet: FleetView, applications: frozenset[ApplicationName]) -> FleetView:
+    failing, uncovered = (
+        {place: cause for place, cause in found.items() if place[0] not in applications}
+        for found in (fleet.snapshot.failing_checks, fleet.snapshot.uncovered_names)
+    )
+    return replace(fleet, snapshot=replace(fleet.snapshot, failing_checks=failing, uncovered_names=uncovered))
+
+
+def _undone(parts: Sequence[ApplicationSteps]) -> tuple[int, int]:
+    """(Applications that are left out or held back, replicas without a place)."""
+    plans = [part.plan for part in parts]
+    return sum(bool(one.left_out or one.held_back) for one in plans), sum(one.unplaced for one in plans)
+
+
+def _with_last_resorts(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+    """The part with a note for each remaining cluster that fails the application's check, or lacks its certificate."""
+    application = fleet.policy.application(part.plan.application)
+    notes = tuple(
+        f"{name} is the last choice, because it cannot serve {application.name}: {cause}"
+        for name, cause in last_resorts(fleet, application).items()
+        if name not in fleet.sources
+    )
+    return replace(part, plan=replace(part.plan, notes=(*part.plan.notes, *notes))) if notes else part

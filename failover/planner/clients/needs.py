@@ -1,0 +1,60 @@
+"""Gives `service` its inputs from a view of the fleet: the record sets of an application, and what clients need of a workload."""
+
+from collections.abc import Mapping
+
+from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, Workload
+from failover.model.replicas import ReplicaMode
+from failover.planner.clients.service import Need, follows_names
+from failover.planner.fleet_view import FleetView
+from failover.planner.records.clients import Clients, clients_of
+from failover.planner.target.cluster_replicas import replicas_by_cluster
+
+
+def clients_in(fleet: FleetView, application: Application) -> Clients:
+    """The application's record sets as they were read."""
+    return fleet.once(_clients, application)
+
+
+def _clients(fleet: FleetView, application: Application) -> Clients:
+    behind = (
+        one
+        for name in application.dns
+        if (held := fleet.record_sets.get((name.zone, absolute_name(name.name), name.record_type.value)))
+        is not None
+        for value in held.values
+        for one in fleet.owners.get((name.record_type, canonical_value(name.record_type, value)), ())
+    )
+    return clients_of(
+        application, fleet.record_sets, fleet.published, sorted({*application.clusters, *behind})
+    )
+
+
+def need_of(
+    fleet: FleetView,
+    application: Application,
+    workload: Workload,
+    demand: int | None = None,
+    resting: Mapping[ClusterName, int] | None = None,
+) -> Need:
+    """By default with the recorded resting replicas, and with the known demand or else their total."""
+    if resting is None:
+        rows = replicas_by_cluster(
+            fleet.moves, application.name, workload, fleet.inventories, fleet.snapshot.now
+        )
+        resting = {name: one.resting for name, one in rows.items()}
+    if demand is None:
+        known = fleet.demands.get((application.name, workload.ref))
+        demand = known.replicas if known is not None else sum(resting.values())
+    states = [
+        state for rule in workload.placement if (state := fleet.state(rule.cluster, workload.ref)) is not None
+    ]
+    unread = any(rule.cluster not in resting for rule in workload.placement if rule.cluster in fleet.sources)
+    return Need(
+        demand=demand,
+        resting=resting,
+        follows_names=follows_names(application, workload, states) and not unread,
+        each=workload.mode is ReplicaMode.EACH,
+        autoscaled=any(state.autoscaler is not None for state in states),
+    )

@@ -1,0 +1,144 @@
+"""Says how well clients are served, from the record sets, the ready replicas and the demand. No plan is an input.
+
+The planner, the permit of each removal and `status` all ask `service`.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from math import ceil
+
+from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.policy import Application, Workload
+from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.records.clients import Clients, Shares
+
+Ready = Mapping[ClusterName, int]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Need:
+    """The demand and the resting replicas of one workload.
+
+    `follows_names`: only the replicas in clusters that a name answers with serve them. `each`: every cluster runs the same number.
+    """
+
+    demand: int
+    resting: Mapping[ClusterName, int]
+    follows_names: bool
+    each: bool = False
+    autoscaled: bool = False
+    drained: Collection[ClusterName] = ()
+    """Clusters whose clients and replicas both move to the others. Their replicas stay part of the demand."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Service:
+    """`ready`: the replicas that clients reach. `demand`: the replicas that the floor is a share of."""
+
+    ready: Ready
+    demand: int
+    shares: Shares
+    needed: Mapping[ClusterName, Fraction]
+    """The replicas that each cluster's share of the clients needs."""
+    least: Mapping[ClusterName, int]
+    """Two thirds of these, or less where the cluster has less at rest."""
+
+    @property
+    def capacity(self) -> int:
+        return sum(self.ready.values())
+
+    def keeps(self, floor: int) -> bool:
+        return keeps_floor(ready=self.capacity, demand=self.demand, floor=floor)
+
+    @property
+    def served(self) -> Fraction:
+        """The share of clients that are served: a cluster serves all of its own with two thirds of the replicas that they need."""
+        if not self.needed:
+            return (
+                min(Fraction(1), self.capacity / (LEAST_READY * self.demand)) if self.demand else Fraction(1)
+            )
+        return sum(
+            (
+                share * min(Fraction(1), self.ready.get(name, 0) / (LEAST_READY * self.needed[name]))
+                for name, share in self.shares.items()
+                if share
+            ),
+            Fraction(),
+        )
+
+    def starved(self, before: "Service | None" = None) -> dict[ClusterName, int]:
+        """The clusters with too few replicas for their clients, each with the least that it needs. None was worse `before`.
+
+        A cluster that had no clients need not serve its new ones better than they were served.
+        """
+        found = {}
+        for name, least in self.least.items():
+            if before is not None and before.needed.get(name):
+                least = min(least, ceil(self.needed[name] * before.ready.get(name, 0) / before.needed[name]))
+            elif before is not None and before.needed:
+                least = min(least, max(1, ceil(LEAST_READY * self.needed[name] * before.served)))
+            if self.ready.get(name, 0) < least:
+                found[name] = least
+        return found
+
+
+def service(clients: Clients, need: Need, ready: Ready, *, floor: int) -> Service:
+    """`ready`: the replicas in the clusters that serve."""
+    return service_at(clients, need, ready, clients.shares(need.resting), floor=floor)
+
+
+def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, floor: int) -> Service:
+    """The same for the shares that the names are yet to have."""
+    if not (need.follows_names and clients.known):
+        return Service(ready=ready, demand=need.demand, shares={}, needed={}, least={})
+    at_rest = clients.resting_shares(need.resting)
+    reached = {name: count for name, count in ready.items() if name in shares}
+    if need.each:
+        demand = min(need.demand, max(need.resting.values(), default=0) * len(reached))
+        return Service(ready=reached, demand=demand, shares=shares, needed={}, least={})
+    # A cluster that the policy no longer lists keeps its clients until it has left the names.
+    with_clients = {*at_rest, *need.drained, *(name for name in shares if name not in clients.listed)}
+    idle = {name: count for name, count in need.resting.items() if name not in with_clients}
+    # A reserve had no clients. Those of a cluster that the policy has taken out of the names are still there, but the floor
+    # cannot ask for more replicas than the other clusters ever ran.
+    demand = need.demand - sum(count for name, count in idle.items() if name in clients.listed)
+    rest = max(
+        need.demand - sum(idle.values()), min(need.demand, sum(need.resting.get(name, 0) for name in at_rest))
+    )
+    demand = min(max(demand, rest), rest * 100 // max(1, floor))
+    needed = {name: share * rest for name, share in shares.items()} if rest else {}
+    least = {
+        name: ceil(count * min(LEAST_READY, _at_rest(need, name, at_rest, rest)))
+        for name, count in needed.items()
+    }
+    return Service(ready=reached, demand=demand, shares=shares, needed=needed, least=least)
+
+
+def while_draining(clients: Clients, need: Need, sources: Collection[ClusterName]) -> Need:
+    """The need during a drain of `sources`. One that the policy no longer lists may still have clients, and they move too."""
+    return replace(need, drained=(clients.shares(need.resting).keys() & set(sources)) - clients.listed)
+
+
+def _at_rest(need: Need, cluster: ClusterName, shares: Shares, demand: int) -> Fraction:
+    """The share of the replicas that a cluster's clients need which it has at rest."""
+    return need.resting[cluster] / (shares[cluster] * demand) if shares.get(cluster) else Fraction(1)
+
+
+def follows_names(application: Application, workload: Workload, states: Collection[WorkloadState]) -> bool:
+    """Whether a workload serves only the clients that come to its own cluster.
+
+    A single writer serves all. So may a workload that no Service selects, or one of several that a mesh connects.
+    """
+    many = [one for one in application.workloads if not one.has_single_writer(by_volume=False)]
+    if all(one.ref != workload.ref for one in many):
+        return False
+    if not workload.writers_said and any(state.single_writer for state in states):
+        return False
+    known = [state.selected for state in states if state.selected is not None]
+    selected = workload.released.selected if workload.released is not None else any(known) or not known
+    listed = {one for name in application.dns for one in name.clusters}
+    beside = listed <= {rule.cluster for rule in workload.placement}
+    return selected and (len(many) == 1 or (application.together and beside))

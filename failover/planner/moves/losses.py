@@ -1,0 +1,351 @@
+"""Counts the replicas that each workload loses with the sources, and finds the clusters that may take them."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.plan import RunKind
+from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
+from failover.model.reasons import FAILING_CHECK, Refusal
+from failover.model.resources import Resources
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.stuck import Stuck, replicas_in, sentences, stuck_in
+from failover.planner.moves.volumes import stays_with_its_data
+from failover.planner.placement.eligibility import broken_there, failing_clusters, last_resorts, preference
+from failover.planner.presence import Presence, presence_in
+from failover.planner.records.switching import standby_turns
+
+Eligibility = dict[ClusterName, Refusal | None]
+
+GROUPS = 10
+"""Groups that a policy may have. Less healthy clusters, and standbys of a DNS name, come after all groups of the others."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Loss:
+    """Replicas of one workload that are lost with the sources.
+
+    `replicas`: lost and to be placed again. `demand`: wanted in the whole fleet. `kept`: wanted elsewhere, and still
+    counted. `unknown`: a source was never inspected, so it may have run more.
+    """
+
+    replicas: int
+    demand: int
+    kept: int
+    unknown: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlacementRequest:
+    """One workload to place, called a *case* in this package. `candidates`: clusters that may take it; `notes`: why
+    others may not.
+
+    `closed`: a single writer that still runs elsewhere, so no second one is started. `without_traffic`: clusters
+    whose replicas do not count, because no DNS name sends clients there. `stuck`: replicas that count as lost, because
+    they cannot start where they are.
+    """
+
+    application: Application
+    workload: Workload
+    loss: Loss
+    single: bool
+    candidates: dict[ClusterName, tuple[PlacementRule, WorkloadState]] = field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    closed: bool = False
+    without_traffic: frozenset[ClusterName] = frozenset()
+    stuck: Stuck = field(default_factory=dict)
+    least: int = 0
+    """Replicas that it runs in every cluster which serves the application."""
+    bound: bool = False
+    """It runs only beside a single writer of its application."""
+    each: bool = False
+    """Every cluster that serves runs the same number."""
+    capacity_lost: int = 0
+    """Of such a workload: replicas that leave with the sources and are not replaced."""
+    for_clients: frozenset[ClusterName] = frozenset()
+    """Candidates whose minimum is what their share of the clients needs."""
+
+    def with_minimums(self, least: Mapping[ClusterName, int]) -> "PlacementRequest":
+        """The case in which these clusters get at least so many replicas, as far as their maximums allow."""
+        raised = {
+            name: (replace(rule, min_replicas=min(least[name], rule.max_replicas or least[name])), state)
+            for name, (rule, state) in self.candidates.items()
+            if least.get(name, 0) > max(rule.min_replicas, state.wanted) and rule.weight
+        }
+        return replace(self, candidates=self.candidates | raised, for_clients=self.for_clients.union(raised))
+
+    @property
+    def key(self) -> str:
+        """Its unique key in the placement problem."""
+        return demand_key(self.application.name, self.workload.ref)
+
+    def request(self) -> tuple[Resources, str]:
+        """Resources of one replica: the largest request among the candidates. Also a note if no object requests
+        anything.
+
+        Such a replica is counted by its place among a node's pods alone.
+        """
+        return request_of(self.workload, [state for _, state in self.candidates.values()])
+
+
+def demand_key(application: ApplicationName, workload: WorkloadRef) -> str:
+    """`shop deployment/shop/web`."""
+    return f"{application} {workload}"
+
+
+def request_of(workload: Workload, states: list[WorkloadState]) -> tuple[Resources, str]:
+    """See `PlacementRequest.request`."""
+    most: dict[str, int] = {}
+    for state in states:
+        for name, amount in asked_by(workload, state).amounts():
+            most[name] = max(most.get(name, 0), amount)
+    found = Resources.of({**most, "pods": max(1, most.get("pods", 1))})
+    if not states or not found.asks_for_nothing:
+        return found, ""
+    return found, (
+        f"{workload.ref} has no resource requests, so only pod slots are counted and nodes may be overloaded; set its "
+        "requests in the policy"
+    )
+
+
+def asked_by(workload: Workload, state: WorkloadState) -> Resources:
+    """Resources that a replica requests in one cluster; the policy's figure where the object requests nothing."""
+    if state.requests.asks_for_nothing and workload.requests is not None:
+        return workload.requests
+    return state.requests
+
+
+def placement_requests(
+    fleet: FleetView, application: Application, targets: Eligibility
+) -> tuple[PlacementRequest, ...]:
+    """One case for each workload of an application."""
+    without_traffic = _left_for_good(fleet, application, targets)
+    return tuple(
+        _case(fleet, application, workload, targets, without_traffic) for workload in application.workloads
+    )
+
+
+def _left_for_good(
+    fleet: FleetView, application: Application, targets: Eligibility
+) -> frozenset[ClusterName]:
+    """Clusters that a run has moved away from, that have no clients, and that cannot get any or fail the check."""
+    failing = failing_clusters(fleet, application) if FAILING_CHECK not in fleet.request.overrides else {}
+    moved = {
+        cluster
+        for cluster in {cluster for name in application.dns for cluster in name.clusters}
+        if presence_in(fleet, application, cluster) is Presence.AWAY
+        and cluster not in fleet.sources
+        and (targets.get(cluster) is not None or cluster in failing)
+    }
+    clients = clients_in(fleet, application) if moved else None
+    return (clients.expecting & moved).difference(clients.shares({})) if clients else frozenset()
+
+
+def _case(
+    fleet: FleetView,
+    application: Application,
+    workload: Workload,
+    targets: Eligibility,
+    without_traffic: frozenset[ClusterName],
+) -> PlacementRequest:
+    loss = measure_loss(fleet, application, workload, without_traffic)
+    single = is_single_writer(fleet, workload)
+    notes: dict[str, None] = {}
+    found = candidates(fleet, application, workload, targets, notes) if loss.replicas else {}
+    waiting = stuck_in(fleet, application, workload)
+    for cluster in without_traffic.union(waiting) & found.keys():
+        del found[cluster]
+    notes.update(dict.fromkeys(sentences(workload.ref, waiting)))
+    if loss.unknown:
+        notes[
+            f"no inventory shows what {workload.ref} ran in a source; its demand decides how much is replaced"
+        ] = None
+    closed = (
+        single and loss.replicas > 0 and (not may_move_writers(fleet) or stays_with_its_data(fleet, workload))
+    )
+    if single and loss.replicas and (running := _runs_elsewhere(fleet, workload)):
+        where = ", ".join(running)
+        notes[f"{workload.ref} has a single writer and runs in {where}; no second is started"] = None
+        closed = True
+    return PlacementRequest(
+        application=application,
+        workload=workload,
+        loss=loss,
+        single=single,
+        candidates=found,
+        notes=tuple(notes),
+        closed=closed,
+        without_traffic=without_traffic,
+        stuck=waiting,
+    )
+
+
+def measure_loss(
+    fleet: FleetView, application: Application, workload: Workload, without_traffic: frozenset[ClusterName]
+) -> Loss:
+    """Replicas that the sources ran, limited by the demand that other clusters do not carry already.
+
+    Replicas lost in a cluster that is no source belong to another plan. Counting them here would find the losses of
+    an earlier run again, and each run would add to the demand of the next.
+
+    With a known demand, the replicas *wanted* in the sources count: ready ones may have failed before the last
+    inventory. Without one, the ready replicas count, up to the number wanted. Clusters `without_traffic` carry none
+    of the demand, and neither do stuck replicas.
+    """
+    waiting = stuck_in(fleet, application, workload)
+    wanted, ready, kept, others, unknown = 0, 0, 0, 0, False
+    for rule in workload.placement:
+        state = fleet.state(rule.cluster, workload.ref)
+        if rule.cluster in fleet.sources:
+            unknown = unknown or not fleet.was_inspected(rule.cluster, workload.ref)
+            wanted += state.wanted if state else 0
+            ready += min(state.ready, state.wanted) if state else 0
+        elif rule.cluster in without_traffic:
+            continue
+        elif state and fleet.carries(rule.cluster):
+            kept += state.wanted - replicas_in(waiting.get(rule.cluster, ()))
+        elif state and (rule.cluster, application.name) not in fleet.snapshot.away:
+            others += state.wanted - fleet.spare(rule.cluster, workload.ref)
+    demand = fleet.demands.get((application.name, workload.ref))
+    if demand is None:
+        return Loss(replicas=ready, demand=kept + ready, kept=kept, unknown=unknown)
+    room = max(0, demand.replicas - kept - others)
+    if not unknown and any(
+        fleet.unread(rule.cluster, workload.ref) for rule in workload.placement if fleet.carries(rule.cluster)
+    ):
+        room = min(
+            room, _not_replaced(fleet, application, workload) + sum(map(replicas_in, waiting.values()))
+        )
+    return Loss(
+        replicas=room if unknown else min(wanted, room), demand=demand.replicas, kept=kept, unknown=unknown
+    )
+
+
+def _not_replaced(fleet: FleetView, application: Application, workload: Workload) -> int:
+    """Replicas of the sources that no run has replaced or prepared. It bounds a loss where a remaining cluster cannot be read."""
+    total = 0
+    for rule in workload.placement:
+        state = fleet.state(rule.cluster, workload.ref)
+        if rule.cluster not in fleet.sources:
+            total -= fleet.spare(rule.cluster, workload.ref)
+        elif state is not None and (rule.cluster, application.name) not in fleet.snapshot.away:
+            total += state.wanted
+    return max(0, total)
+
+
+def may_move_writers(fleet: FleetView) -> bool:
+    """Automation never moves a single writer. A person drains it, or names the rule."""
+    request = fleet.request
+    if request.keep_running:  # a single writer moves only by being stopped
+        return False
+    if "single-writer" in request.overrides:
+        return True
+    return request.by_person and request.run_kind is RunKind.DRAIN
+
+
+def is_single_writer(fleet: FleetView, workload: Workload) -> bool:
+    """The policy says so, or it says nothing and an object mounts a volume that only one node may write."""
+    states = (fleet.state(rule.cluster, workload.ref) for rule in workload.placement)
+    return workload.has_single_writer(by_volume=any(state and state.single_writer for state in states))
+
+
+def candidates(
+    fleet: FleetView,
+    application: Application,
+    workload: Workload,
+    targets: Eligibility,
+    notes: dict[str, None],
+) -> dict[ClusterName, tuple[PlacementRule, WorkloadState]]:
+    """Clusters of the workload's placement that may take replicas. Adds a note for each that may not."""
+    found: dict[ClusterName, tuple[PlacementRule, WorkloadState]] = {}
+    moves_away = fleet.unplanned or fleet.request.run_kind is RunKind.DRAIN
+    further = _further_from_clients(fleet, application, workload, targets) if moves_away else {}
+    last = _last_in_turn(fleet, application) if moves_away else frozenset()
+    for rule in sorted(workload.placement, key=lambda rule: rule.cluster):
+        if rule.cluster in fleet.sources:
+            continue
+        refusal = targets.get(rule.cluster) or broken_there(fleet, application, rule.cluster)
+        if refusal is not None:
+            notes[f"{rule.cluster} takes no replicas: {refusal.sentence}"] = None
+            continue
+        state = fleet.state(rule.cluster, workload.ref)
+        if state is None:
+            why = fleet.unread(rule.cluster, workload.ref) or fleet.creations.impossible.get(
+                (rule.cluster, application.name)
+            )
+            remedy = why or "the object does not exist there; create it with 0 replicas"
+            notes[f"{rule.cluster} cannot take {workload.ref}: {remedy}"] = None
+            continue
+        if state.unscalable:
+            notes[f"{rule.cluster} cannot take {workload.ref}: {state.unscalable}"] = None
+            continue
+        turn = preference(fleet, rule.cluster) + further.get(rule.cluster, 0)
+        if moves_away and _was_emptied(fleet, application, rule.cluster, state):
+            turn += len(workload.placement) + 3  # beyond any reserve's turn plus the worst `preference`
+        if rule.cluster in last:
+            turn += 2 * (len(workload.placement) + 3)  # beyond every emptied cluster too
+        later = turn * GROUPS
+        found[rule.cluster] = (replace(rule, group=rule.group + later) if later else rule, state)
+    return found
+
+
+def _last_in_turn(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+    """The clusters that fail the application's check. Those that no DNS name lists stay behind them: no client would go there.
+
+    If a person overrides `failing-check`, a cluster that has clients gets its usual share of the replicas.
+    """
+    last = set(last_resorts(fleet, application))
+    if last and FAILING_CHECK in fleet.request.overrides:
+        last -= clients_in(fleet, application).shares({}).keys()
+    if not last:
+        return frozenset()
+    listed = {cluster for name in application.dns for cluster in name.clusters}
+    return frozenset(last.union(set(application.clusters) - listed))
+
+
+def _was_emptied(
+    fleet: FleetView, application: Application, cluster: ClusterName, state: WorkloadState
+) -> bool:
+    """Whether a drain has emptied the cluster, and no failback has followed. It takes only what fits nowhere else."""
+    kept = int((cluster, state.ref) in fleet.keep_one)
+    return state.wanted <= kept and presence_in(fleet, application, cluster) is Presence.AWAY
+
+
+def _further_from_clients(
+    fleet: FleetView, application: Application, workload: Workload, targets: Eligibility
+) -> dict[ClusterName, int]:
+    """Replacements go where the clients go: then to standbys and to each reserve in its turn, and last where no name leads.
+
+    A reserve that runs the workload has its turn before an empty one.
+    """
+    found = standby_turns(fleet, application)
+    if not application.dns or not (clients := clients_in(fleet, application)).known:
+        return found
+    reached = clients.shares({}).keys() - fleet.sources | clients.expecting
+    others = [
+        rule.cluster
+        for rule in workload.placement
+        if rule.cluster not in reached and targets.get(rule.cluster) is None
+    ]
+    if not others or not need_of(fleet, application, workload).follows_names:
+        return found
+    turns = [
+        one
+        for one in dict.fromkeys(one for name in application.dns for one in name.clusters)
+        if one in others
+    ]
+    turns.sort(key=lambda one: not ((state := fleet.state(one, workload.ref)) and state.wanted))
+    first = int(bool(reached - fleet.sources))
+    return {one: first + (turns.index(one) if one in turns else len(turns)) for one in others} | found
+
+
+def _runs_elsewhere(fleet: FleetView, workload: Workload) -> list[ClusterName]:
+    return sorted(
+        rule.cluster
+        for rule in workload.placement
+        if rule.cluster not in fleet.sources
+        and (state := fleet.state(rule.cluster, workload.ref)) is not None
+        and state.may_run
+    )

@@ -1,0 +1,120 @@
+"""Decides which clusters get the clients of an application in an evacuation, a steering or a drain."""
+
+from collections.abc import Collection
+from dataclasses import replace
+from fractions import Fraction
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, OnShortage
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service, service_at
+from failover.planner.clients.worse_off import CLEARLY_WORSE
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import Eligibility, PlacementRequest
+from failover.planner.placement.eligibility import broken_there, only_unasked
+from failover.planner.placement.result import Move
+from failover.planner.records.record_changes import Traffic, plan_traffic
+from failover.planner.together.groups import published_in
+
+
+def moved_traffic(
+    fleet: FleetView,
+    application: Application,
+    cases: tuple[PlacementRequest, ...],
+    moves: tuple[Move, ...],
+    targets: Eligibility,
+) -> Traffic:
+    """The record changes that go with these moves of the application's workloads."""
+    carried: dict[ClusterName, list[bool]] = {}
+    for move in moves:
+        if move.single and not move.bound and any(not other.single for other in moves):
+            continue
+        if not any(placement.after for placement in move.placements):
+            continue
+        for placement in move.placements:
+            carried.setdefault(placement.cluster, []).append(placement.after > 0)
+
+    torn = {row.cluster for move in moves if move.least for row in move.placements if not row.after}
+    torn.update(cluster for case in cases if case.least for cluster in case.without_traffic)
+
+    def takes_traffic(cluster: ClusterName) -> bool:
+        refusal = targets.get(cluster)
+        if cluster in torn or broken_there(fleet, application, cluster):
+            return False
+        if not any(carried.get(cluster, ())) and _holds_no_replica(fleet, application, cluster):
+            return False  # whatever answers there, it is not the application
+        if refusal is not None:
+            # An address needs no API server: the application itself shows that it runs there.
+            answers = fleet.serves(cluster) and fleet.application_serves(application.name, cluster)
+            return fleet.unplanned and only_unasked(refusal) and answers
+        if not application.workloads or fleet.application_serves(application.name, cluster):
+            return True
+        rows = carried.get(cluster, [])
+        return bool(rows) and all(rows)
+
+    added = frozenset(addition.cluster for move in moves for addition in move.additions)
+
+    def carry(clusters: Collection[ClusterName]) -> bool:
+        return bool(clusters) and all(
+            _carry(fleet, application, move, clusters) for move in moves if not move.single
+        )
+
+    traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
+    if not (returning := _returning(fleet, application, traffic) - added):
+        return traffic
+    without = plan_traffic(
+        fleet, application, added, lambda cluster: cluster not in returning and takes_traffic(cluster), carry
+    )
+    return without if _serves_more(fleet, application, moves, without, traffic) else traffic
+
+
+def _returning(fleet: FleetView, application: Application, traffic: Traffic) -> frozenset[ClusterName]:
+    """The clusters that await their failback, and that the answer to another loss would put back into a name."""
+    away = {name for name, of in fleet.snapshot.away if of == application.name} - fleet.sources
+    if not (away and fleet.unplanned and traffic.changes):
+        return frozenset()
+    return (published_in(fleet, application, traffic.changes) - published_in(fleet, application)) & away
+
+
+def _serves_more(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], one: Traffic, other: Traffic
+) -> bool:
+    """Whether more clients are served after `one`, and they need not wait for a floor that it misses.
+
+    Suppose that a cluster returns with a weight of 80 % and a third of the replicas. The others alone serve more clients.
+    """
+    if one.refusal is not None or one.held_back != other.held_back:
+        return False
+    clients, floor = clients_in(fleet, application), application.floor
+    gains = []
+    for move in (move for move in moves if not move.single):
+        need = need_of(fleet, application, move.workload, move.loss.demand)
+        first, second = (
+            service(clients.after(traffic.changes), need, dict(move.credited), floor=floor)
+            for traffic in (one, other)
+        )
+        if application.on_shortage is OnShortage.HOLD and not first.keeps(floor):
+            return False
+        gains.append(first.served - second.served)
+    return bool(gains) and min(gains) >= 0 and max(gains) >= CLEARLY_WORSE
+
+
+def _carry(fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]) -> bool:
+    """Whether these clusters alone end with the floor."""
+    need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
+    after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
+    shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
+    return service_at(clients_in(fleet, application), need, after, shares, floor=application.floor).keeps(
+        application.floor
+    )
+
+
+def _holds_no_replica(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """By the last inventory, however old, the application's workloads stand there with 0 replicas or do not exist."""
+    refs = [one.ref for one in application.workloads if fleet.was_inspected(cluster, one.ref)]
+    unread = any(fleet.unread(cluster, one.ref) for one in application.workloads)
+    return (
+        bool(refs)
+        and not unread
+        and not any(state.wanted for ref in refs if (state := fleet.state(cluster, ref)) is not None)
+    )

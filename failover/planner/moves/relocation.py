@@ -1,0 +1,438 @@
+"""Plans one application's part of an evacuation, a steering or a drain, or says why it is left out."""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+
+from failover.model.ids import ClusterName
+from failover.model.owned_names import moved_by_others
+from failover.model.plan import ApplicationPlan, Placement, RunKind
+from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
+from failover.model.reasons import KEEPS_WRITER, STARTS_EMPTY, Refusal
+from failover.model.steps import ScaleStep, Step
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service, while_draining
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.intermittent import with_floor_for_partial_outage
+from failover.planner.moves.losses import Eligibility, PlacementRequest
+from failover.planner.moves.moved_traffic import moved_traffic
+from failover.planner.moves.step_order import StepOrder, running_sources
+from failover.planner.moves.volumes import has_local_data, refusal_for_data, warning_of
+from failover.planner.placement.adapter import JointPlacement
+from failover.planner.placement.new_nodes import new_nodes_note
+from failover.planner.placement.result import Move, move_of
+from failover.planner.records.record_changes import Traffic
+from failover.planner.steps.builder import ApplicationSteps
+
+LeastReplicas = Mapping[WorkloadRef, Mapping[ClusterName, int]]
+
+
+def plan_relocation(
+    fleet: FleetView,
+    application: Application,
+    cases: tuple[PlacementRequest, ...],
+    placed: JointPlacement,
+    targets: Eligibility,
+) -> ApplicationSteps:
+    """Moves one application off the sources. `cases`: its workloads, as placed in `placed`.
+
+    After a loss, what cannot go now is held back with its reason, and the rest goes: replicas need no DNS, names need no API
+    server, and nothing waits for a single writer. A drain moves everything or nothing, but for a writer that stays with its data.
+    """
+    moves = tuple(move_of(fleet, case, placed, targets) for case in cases)
+    writers = _single_writer_refusal(fleet, application, moves)
+    for_data = writers is not None and writers.code == STARTS_EMPTY
+    moving = _moving(fleet, moves, writers)
+    application = with_floor_for_partial_outage(
+        application,
+        lost=sum(move.loss.replicas for move in moving),
+        demand=sum(move.loss.demand for move in moving),
+        failing_percent=fleet.request.failing_percent,
+    )
+    only_writers = bool(application.workloads) and not moving
+    traffic = Traffic() if only_writers else moved_traffic(fleet, application, cases, moves, targets)
+    without_traffic = frozenset[ClusterName]().union(*(case.without_traffic for case in cases))
+    if without_traffic and (traffic.changes or not application.dns):
+        moving = tuple(move.without(without_traffic) for move in moving)
+    moving, starved = _as_served(fleet, application, moving, traffic)
+    shortage = (
+        None
+        if _is_settled(moving, traffic)
+        else _shortage_refusal(fleet, application, moving, targets, without_traffic)
+        or _unless_overridden(fleet, _starving(fleet, application, moving, starved))
+    )
+    if shortage is not None and fleet.unplanned and application.on_shortage is not OnShortage.HOLD:
+        traffic = Traffic(notes=traffic.notes, refusal=shortage, held_back=traffic.held_back)
+    held_back = _distinct(writers, shortage, traffic.refusal, *traffic.held_back)
+    holds = shortage is not None and application.on_shortage is OnShortage.HOLD
+    sheds = placed.sheds.get(application.name, ())
+    elsewhere = placed.placed_elsewhere.get(application.name, ())
+    order = StepOrder(
+        fleet=fleet,
+        application=application,
+        moves=moving,
+        traffic=traffic,
+        sheds=sheds,
+        placed_elsewhere=elsewhere,
+    )
+    goes_on = for_data and held_back == (writers,)
+    steps = () if held_back and (holds or not (fleet.unplanned or goes_on)) else order.steps()
+    new_nodes = [placed.on_new_nodes.get(case.key, {}) for case in cases]
+    left_out = held_back[0] if held_back and not (steps or goes_on) else None
+    notes = [*(note for move in moves for note in move.notes), *traffic.notes]
+    if left_out is None:
+        notes += (*_warnings(fleet, application, moving), *order.notes(), *new_nodes_note(new_nodes))
+        notes += (*_unnamed(fleet, application, steps), *_writers_kept(fleet, moves))
+    placements = tuple(placement for move in moves for placement in move.placements)
+    part = ApplicationPlan(
+        application=application.name,
+        mode=application.mode,
+        left_out=left_out,
+        notes=tuple(dict.fromkeys(notes)),
+        placements=_with_sources(fleet, placements, steps),
+        sheds=() if left_out else sheds,
+        records=() if left_out else tuple(change for _, change in traffic.changes),
+        record_zones=() if left_out else tuple(zone for zone, _ in traffic.changes),
+        lost=sum(move.loss.replicas + move.stood_in for move in moving),
+        replaced=sum(move.replaced + move.stood_in for move in moving),
+        unplaced=sum(move.unplaced for move in moving),
+        demand=sum(move.loss.demand for move in moving),
+        capacity_after=sum(move.capacity for move in moving),
+        held_back=() if left_out else held_back,
+        capacity_lost=sum(move.capacity_lost for move in moving),
+        on_new_nodes=0 if left_out else sum(sum(one.values()) for one in new_nodes),
+    )
+    return ApplicationSteps(plan=part, steps=steps, starved=starved)
+
+
+def _moving(fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None) -> tuple[Move, ...]:
+    """Without the single writers that stay, and the workloads that are bound to them."""
+    if writers is None and fleet.request.keep_running:
+        return tuple(move for move in moves if not move.single)
+    if writers is None or not (fleet.unplanned or writers.code == STARTS_EMPTY):
+        return moves
+    if fleet.unplanned:
+        return tuple(move for move in moves if not (move.single or move.bound))
+    binds = any(move.bound and move.single and has_local_data(fleet, move.workload) for move in moves)
+    return tuple(
+        move
+        for move in moves
+        if not (move.bound and binds) and not (move.single and has_local_data(fleet, move.workload))
+    )
+
+
+def _as_served(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
+) -> tuple[tuple[Move, ...], LeastReplicas]:
+    """The moves with only the replicas that clients reach once the names have changed, and the clusters that get too few."""
+    if not traffic.changes or traffic.held_back:
+        return moves, {}
+    clients = clients_in(fleet, application)
+    changed = clients.after(traffic.changes)
+    found, starved = list[Move](), dict[WorkloadRef, dict[ClusterName, int]]()
+    # A standby inherits the whole weight of a lost cluster, so it needs its replicas however badly those clients were served.
+    to_standby = fleet.unplanned and changed.has_raised_standby
+    for move in moves:
+        need = need_of(fleet, application, move.workload, move.loss.demand)
+        after = service(changed, need, dict(move.credited), floor=application.floor)
+        before = service(
+            clients, need, {row.cluster: row.ready for row in move.placements}, floor=application.floor
+        )
+        whole = need if fleet.unplanned else while_draining(clients, need, fleet.sources)
+        reached = service(changed, whole, dict(move.credited), floor=application.floor)
+        lacking = reached.starved(None if to_standby else before)
+        if short := {name: least for name, least in lacking.items() if fleet.credited(name)}:
+            starved[move.workload.ref] = short
+        found.append(move.serving(after))
+    return tuple(found), starved
+
+
+def _starving(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: LeastReplicas
+) -> Refusal | None:
+    """A drain leaves no cluster with less than two thirds of the replicas that its share of the clients needs."""
+    for move in moves if not fleet.unplanned else ():
+        for name, least in starved.get(move.workload.ref, {}).items():
+            assert move.served is not None
+            return Refusal(
+                code="capacity-floor",
+                sentence=(
+                    f"{name} would run {move.served.ready.get(name, 0)} replicas of {move.workload.ref} for "
+                    f"{round(100 * move.served.shares[name])} % of the clients, who need at least {least}; a drain waits until there is room"
+                ),
+                evidence=(f"cluster={name}", f"served={float(move.served.served):.0%}"),
+                application=application.name,
+                overridable=True,
+            )
+    return None
+
+
+def _unnamed(fleet: FleetView, application: Application, steps: tuple[Step, ...]) -> tuple[str, ...]:
+    """The warning for a move that changes no DNS name."""
+    moves = bool(steps) and fleet.request.run_kind is not RunKind.PREPARATION
+    if not moves or application.dns:
+        return ()
+    if fleet.request.run_kind is not RunKind.DRAIN:
+        return (moved_by_others(application.name),)
+    first = f"take {', '.join(sorted(fleet.sources))} out of its load balancer"
+    return (
+        f"this drain moves no clients of {application.name}, which has no `dns`. If it has any, first {first}",
+    )
+
+
+def _writers_kept(fleet: FleetView, moves: Iterable[Move]) -> list[str]:
+    """Names the single writers that `--keep-running` leaves in the sources."""
+    return [
+        f"the single writer {move.workload.ref} keeps running in {source}"
+        for move in moves
+        if move.single and fleet.request.keep_running
+        for source in running_sources(fleet, move)
+    ]
+
+
+def _distinct(*refusals: Refusal | None) -> tuple[Refusal, ...]:
+    return tuple(dict.fromkeys(refusal for refusal in refusals if refusal is not None))
+
+
+def _unless_overridden(fleet: FleetView, refusal: Refusal | None) -> Refusal | None:
+    return None if refusal is None or fleet.overridden(refusal) else refusal
+
+
+def _is_settled(moves: tuple[Move, ...], traffic: Traffic) -> bool:
+    """Nothing is left to replace and no DNS name changes, so a shortage has nothing to forbid."""
+    return not traffic.changes and not any(move.loss.replicas or move.loss.unknown for move in moves)
+
+
+# -- what may not be done ------------------------------------------------------------------------------------------
+
+
+def _single_writer_refusal(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...]
+) -> Refusal | None:
+    """Automation never moves a single writer; a person drains it, or names the rule."""
+    singles = [move for move in moves if move.single and (move.loss.replicas or move.loss.unknown)]
+    request = fleet.request
+    if not singles:
+        return None
+    if request.keep_running:
+        return _bound_to_running_writer(application, moves, singles)
+    if request.by_person and request.run_kind is RunKind.DRAIN:
+        staying = refusal_for_data(fleet, application, (move.workload for move in singles))
+        return staying or _unless_overridden(fleet, _writer_behind_probe(fleet, application, singles))
+    names = ", ".join(str(move.workload.ref) for move in singles)
+    why = "automation never moves single writers, because the old writer may still run behind a network partition"
+    by_volume = ", ".join(
+        str(move.workload.ref) for move in singles if move.workload.writers is not Writers.SINGLE
+    )
+    if by_volume:
+        why += f"; {by_volume} mounts a volume that only one node may write, and `writers: many` in the policy overrides that"
+    if any(has_local_data(fleet, move.workload) for move in singles):
+        why += "; in another cluster it starts empty, or on old data"
+    if any(move.bound for move in singles):
+        why += "; a Service selects it, so the rest of the application stays with it"
+    refusal = Refusal(
+        code="single-writer",
+        sentence=f"{names} has a single writer: {why}",
+        evidence=tuple(f"workload={move.workload.ref}" for move in singles),
+        application=application.name,
+        overridable=True,
+    )
+    return _unless_overridden(fleet, refusal)
+
+
+def _bound_to_running_writer(
+    application: Application, moves: Iterable[Move], singles: Collection[Move]
+) -> Refusal | None:
+    """`--keep-running` leaves single writers where they are. Refuses if the clients cannot be served away from them."""
+    if not any(move.bound for move in singles) and not all(move.single for move in moves):
+        return None
+    names = ", ".join(str(move.workload.ref) for move in singles)
+    return Refusal(
+        code=KEEPS_WRITER,
+        sentence=(
+            f"clients are served only where the single writer {names} runs, and it cannot move without being stopped; "
+            "a drain without --keep-running moves it"
+        ),
+        evidence=tuple(f"workload={move.workload.ref}" for move in singles),
+        application=application.name,
+        overridable=False,
+    )
+
+
+def _writer_behind_probe(
+    fleet: FleetView, application: Application, singles: Iterable[Move]
+) -> Refusal | None:
+    """A single writer stops before it moves, and no drain stops the pods that answer a cluster's own probe."""
+    for move in singles:
+        for source in running_sources(fleet, move):
+            if (source, move.workload.ref) in fleet.behind_probe:
+                return Refusal(
+                    code="single-writer",
+                    sentence=(
+                        f"{move.workload.ref} has a single writer and answers the probe of {source}, which would look down "
+                        "without it; point the cluster's probe at another Service"
+                    ),
+                    evidence=(f"workload={move.workload.ref}",),
+                    application=application.name,
+                    overridable=True,
+                )
+    return None
+
+
+def _uncounted_clusters(without_traffic: frozenset[ClusterName], targets: Eligibility) -> str:
+    """Names the clusters whose replicas do not count, and why: an operator may lift a cordon."""
+    uncounted = [
+        f"{cluster} ({refusal.sentence})"
+        for cluster in sorted(without_traffic)
+        if (refusal := targets.get(cluster)) is not None
+    ]
+    return (
+        f"; replicas in {', '.join(uncounted)} do not count: no DNS name sends clients there"
+        if uncounted
+        else ""
+    )
+
+
+def _shortage_refusal(
+    fleet: FleetView,
+    application: Application,
+    moves: tuple[Move, ...],
+    targets: Eligibility,
+    without_traffic: frozenset[ClusterName],
+) -> Refusal | None:
+    """Refuses the move if the remaining clusters cannot carry the demand (I9, I11)."""
+    uncounted = _uncounted_clusters(without_traffic, targets)
+    return (
+        _unless_overridden(fleet, _unknown_demand(fleet, application, moves))
+        or _unless_overridden(fleet, _stranded(fleet, application, moves, targets, uncounted))
+        or _unless_overridden(fleet, _below_floor(fleet, application, moves, targets, uncounted))
+    )
+
+
+def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Move, ...]) -> Refusal | None:
+    """Unknown demand is not zero demand."""
+    holds = not fleet.unplanned or application.on_shortage is OnShortage.HOLD
+    unseen = [move for move in moves if move.loss.unknown and not move.loss.demand]
+    if unseen and holds:
+        return Refusal(
+            code="capacity-floor",
+            sentence=(
+                f"the demand for {unseen[0].workload.ref} is unknown: there is neither an inventory of a source nor a "
+                "recorded demand"
+            ),
+            evidence=tuple(f"workload={move.workload.ref}" for move in unseen),
+            application=application.name,
+            overridable=True,
+        )
+    return None
+
+
+def _stranded(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
+) -> Refusal | None:
+    """No cluster takes any replica of a workload."""
+    stranded = [move for move in moves if move.loss.replicas and not move.capacity and _is_known(fleet, move)]
+    if stranded:
+        return Refusal(
+            code="no-target",
+            sentence=(
+                f"no eligible cluster runs {stranded[0].workload.ref} or has room for its "
+                f"{stranded[0].loss.replicas} lost replicas; its clients stay where they are{uncounted}"
+            ),
+            evidence=tuple(f"workload={move.workload.ref}" for move in stranded),
+            application=application.name,
+            overridable=True,
+            causes=_overridable_target_rules(stranded, targets),
+        )
+    return None
+
+
+def _overridable_target_rules(moves: Iterable[Move], targets: Eligibility) -> tuple[str, ...]:
+    """The rules that keep clusters of these workloads' placement from taking replicas, as far as a person may override them."""
+    refusals = (targets.get(rule.cluster) for move in moves for rule in move.workload.placement)
+    return tuple(sorted({item.code for item in refusals if item is not None and item.overridable}))
+
+
+def _below_floor(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
+) -> Refusal | None:
+    short = [move for move in moves if move.below_floor(application.floor)]
+    if not short:
+        return None
+    planned = fleet.request.run_kind is RunKind.DRAIN
+    if application.on_shortage is not OnShortage.HOLD and not planned:
+        return None
+    evidence = tuple(f"{move.workload.ref}: capacity={move.capacity} demand={move.demand}" for move in short)
+    worst = short[0]
+    sentence = (
+        f"the remaining clusters would carry {worst.capacity} of {worst.demand} replicas of {worst.workload.ref}, "
+        f"below the floor of {application.floor} %"
+    )
+    why = "a drain waits until there is room" if planned else "onShortage is hold"
+    return Refusal(
+        code="capacity-floor",
+        sentence=f"{sentence}; {why}{uncounted}",
+        evidence=evidence,
+        application=application.name,
+        overridable=True,
+        causes=_overridable_target_rules(short, targets),
+    )
+
+
+def _is_known(fleet: FleetView, move: Move) -> bool:
+    """Every cluster that serves and may run the workload was inspected since the controller started."""
+    return all(
+        fleet.was_inspected(rule.cluster, move.workload.ref)
+        for rule in move.workload.placement
+        if rule.cluster not in fleet.sources and fleet.serves(rule.cluster)
+    )
+
+
+def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...]) -> tuple[str, ...]:
+    notes = []
+    for move in moves:
+        if move.unplaced:
+            notes.append(
+                f"{move.unplaced} of {move.loss.replicas} lost replicas of {move.workload.ref} cannot be replaced"
+            )
+        if move.below_floor(application.floor):
+            notes.append(
+                f"{move.workload.ref} is left with {move.capacity} of {move.demand} replicas, below the floor "
+                f"of {application.floor} %; its traffic moves anyway"
+            )
+        if move.single and has_local_data(fleet, move.workload):
+            notes += (warning_of(move.workload, one.cluster) for one in move.additions)
+        if move.single and move.loss.replicas:
+            for source in running_sources(fleet, move):
+                if not fleet.control_is_up(source):
+                    notes.append(
+                        f"{source} is unreachable: the old writer of {move.workload.ref} may still run there"
+                    )
+    if lost := sum(move.capacity_lost for move in moves):
+        total = lost + sum(move.capacity for move in moves if move.capacity_lost)
+        notes.append(
+            f"{lost} of the {total} replicas of workloads with `replicas: each` are not replaced: "
+            f"{round(100 * lost / total)} % of their capacity is lost"
+        )
+    away = [source for source in sorted(fleet.sources) if not fleet.control_is_up(source)]
+    if away and any(move.loss.replicas or move.capacity_lost for move in moves):
+        notes.append(f"{', '.join(away)} cannot be changed; its old replicas run as duplicates if it returns")
+    return tuple(notes)
+
+
+def _with_sources(
+    fleet: FleetView, placements: tuple[Placement, ...], steps: tuple[Step, ...]
+) -> tuple[Placement, ...]:
+    """The placements, with the sources' rows as the steps leave them."""
+    after = {
+        (step.cluster, step.workload): step.after
+        for step in steps
+        if isinstance(step, ScaleStep) and step.cluster in fleet.sources
+    }
+    if not after:
+        return placements
+    return tuple(
+        replace(row, after=after[(row.cluster, row.workload)], reason="source: stopped")
+        if (row.cluster, row.workload) in after
+        else row
+        for row in placements
+    )

@@ -1,0 +1,306 @@
+"""Keeps each CronJob of `jobs: once` due in one cluster that serves its application, and makes it follow the plan's move."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, suspension_part_name
+from failover.model.database_steps import Until, WaitDatabaseStep
+from failover.model.ids import ClusterName, StepId
+from failover.model.objects import ObjectRef, Release
+from failover.model.plan import ApplicationPlan, RunKind
+from failover.model.policy import Application, Mode
+from failover.model.reasons import Refusal
+from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep, Step, WaitReadyStep
+from failover.model.text import some
+from failover.planner.fleet_view import FleetView
+from failover.planner.objects.event_consumers import consumer_moves, consumer_refs, with_consumer_move
+from failover.planner.objects.residents import is_resident
+from failover.planner.objects.serving import serving_clusters
+from failover.planner.steps.builder import ApplicationSteps, ids, with_their_needs
+
+LEAVING = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CronJobMove:
+    """`home`: where it is due afterwards. `resumes`: it is not due there yet. `leaves`: the clusters that suspend it.
+
+    `despite`: those that the application has left, and in which it may stay due. `held`: why it stays as it is.
+    """
+
+    ref: ObjectRef
+    home: ClusterName | None = None
+    resumes: bool = False
+    leaves: tuple[ClusterName, ...] = ()
+    despite: tuple[ClusterName, ...] = ()
+    held: str = ""
+    lacks: bool = False
+    """The run is partial because it is held."""
+
+
+def once_refs(release: Release) -> list[ObjectRef]:
+    return [item.ref for item in next(iter(release.clusters.values()), ()) if item.traits.due_once]
+
+
+def with_cron_jobs(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> list[ApplicationSteps]:
+    """Also moves KEDA's event consumers, and adds a part for an application of which nothing else moves."""
+    request, parts = fleet.request, {one.plan.application: one for one in planned}
+    if request.run_kind is RunKind.PREPARATION:
+        return list(planned)
+    steps = [step for one in planned for step in one.steps]
+    for application in fleet.policy.applications:
+        name, release = application.name, fleet.releases.get(application.name)
+        if release is None or not (once_refs(release) or consumer_refs(release)):
+            continue
+        asked = not request.applications or name in request.applications
+        part = parts.get(name) or empty_part(application)
+        if part.plan.left_out is None and (name in parts or (asked and _concerns(fleet, release))):
+            moved, steady = part, _writers_steady(application, steps)
+            for move in () if request.creates_only else moves_of(fleet, application, part):
+                moved = _with_move(fleet, moved, move, steady)
+            for consumer in consumer_moves(fleet, application, part):
+                moved = with_consumer_move(moved, consumer, steady)
+            parts |= {name: moved} if moved is not part else {}
+    return list(parts.values())
+
+
+def empty_part(application: Application) -> ApplicationSteps:
+    return ApplicationSteps(plan=ApplicationPlan(application=application.name, mode=application.mode))
+
+
+def _concerns(fleet: FleetView, release: Release) -> bool:
+    kind = fleet.request.run_kind
+    return kind is RunKind.SYNC or (kind in LEAVING and not fleet.sources.isdisjoint(release.clusters))
+
+
+def moves_of(fleet: FleetView, application: Application, part: ApplicationSteps) -> list[CronJobMove]:
+    """What has to change once `part` is carried out."""
+    release = fleet.releases.get(application.name)
+    if release is None or not (refs := once_refs(release)):
+        return []
+    serving = _serving(fleet, application, release, part.plan)
+    return [_move(fleet, release, ref, serving, part) for ref in refs]
+
+
+def _serving(
+    fleet: FleetView, application: Application, release: Release, part: ApplicationPlan
+) -> list[ClusterName]:
+    refs = [one.ref for one in application.workloads if not is_resident(one)]
+    return serving_clusters(fleet, application, release, part, refs)
+
+
+def _state(fleet: FleetView, cluster: ClusterName, ref: ObjectRef) -> CronJobState | None:
+    """As last read; None if that is unknown. A deploy knows by the ledger which clusters never got it."""
+    seen = fleet.inventories.get(cluster)
+    state = seen.cron_job(ref) if seen is not None else None
+    if state is None and fleet.request.run_kind is RunKind.DEPLOY:
+        readings = [one for one in fleet.snapshot.objects if one.cluster == cluster]
+        if readings and all(row.ref != ref for row in readings[0].owned):
+            return CronJobState(ref=ref, exists=False)
+    return state
+
+
+def _holders(fleet: FleetView, release: Release, ref: ObjectRef) -> list[ClusterName]:
+    """Also the clusters that have left the placement, and still have it."""
+    left = (name for name, seen in fleet.inventories.items() if (one := seen.cron_job(ref)) and one.marked)
+    return [name for name in dict.fromkeys((*release.clusters, *left)) if name in fleet.entries]
+
+
+def _move(
+    fleet: FleetView, release: Release, ref: ObjectRef, serving: Sequence[ClusterName], part: ApplicationSteps
+) -> CronJobMove:
+    """It stays where it is while that cluster serves. A failback brings it back to a cluster that the placement prefers."""
+    states = {name: _state(fleet, name, ref) for name in _holders(fleet, release, ref)}
+    applied = {one.cluster for one in part.steps if isinstance(one, ObjectStep) and one.object == ref}
+    due = [name for name, state in states.items() if state is not None and state.due]
+    able = [
+        name
+        for name in serving
+        if fleet.control_is_up(name) and (name in applied or ((state := states[name]) and state.marked))
+    ]
+    home = next((name for name in serving if name in due), None)
+    if able and (home is None or (fleet.returns and able[0] in fleet.sources)):
+        home = able[0]
+    if not due and (by_hand := _suspended_by_hand(fleet, states)):
+        return CronJobMove(ref=ref, held=f"{ref} stays suspended: {by_hand}")
+    if home is None:
+        leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING
+        sentence = (
+            f"{ref} stays in {some(due)}: no other cluster that serves {release.application} can take it"
+        )
+        return CronJobMove(ref=ref, held=sentence, lacks=True) if leaves else CronJobMove(ref=ref)
+    unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
+    silent = [name for name in unsure if not fleet.control_is_up(name)]
+    lost = [name for name in unsure if _has_lost(fleet, release, name)]
+    # The controller reads a returning cluster before the vantages confirm that its API server answers.
+    back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
+    if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
+        sentence = f"{ref} may be due in {some(open_)}, which cannot be asked, so it is resumed nowhere else"
+        # A plan that leaves other clusters than its home lacks nothing by that.
+        concerned = any(name in fleet.sources for name in unsure)
+        return CronJobMove(ref=ref, held=sentence, lacks=concerned)
+    leaves_ = tuple(name for name in unsure if name not in silent and (name in due or home not in due))
+    return CronJobMove(ref=ref, home=home, resumes=home not in due, leaves=leaves_, despite=tuple(lost))
+
+
+def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState | None]) -> str:
+    """Only a person's `sync` ends that."""
+    where = [name for name, state in states.items() if state and state.suspended and state.by_others]
+    if not where or (fleet.request.run_kind is RunKind.SYNC and fleet.request.by_person):
+        return ""
+    return f"somebody has suspended it in {some(where)}, and `failover sync` resumes it"
+
+
+def _has_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
+    leaves = cluster in fleet.sources and fleet.request.run_kind in LEAVING
+    away = (cluster, release.application) in fleet.snapshot.away
+    lost = (leaves and fleet.unplanned) or ((leaves or away) and not fleet.control_is_up(cluster))
+    return (
+        lost and cluster not in fleet.snapshot.throttling
+    )  # a cluster that answers 429 still starts its Jobs
+
+
+def _writers_steady(application: Application, steps: Sequence[Step]) -> tuple[StepId, ...]:
+    waits = (one for one in steps if isinstance(one, WaitDatabaseStep) and one.until is Until.STEADY)
+    return ids(one for one in waits if one.database == application.beside)
+
+
+def _with_move(
+    fleet: FleetView, part: ApplicationSteps, move: CronJobMove, steady: tuple[StepId, ...]
+) -> ApplicationSteps:
+    """The replicas of a cluster that it leaves stay until its Job has ended."""
+    plan = part.plan
+    if move.held:
+        held = (Refusal(code="cron-job", sentence=move.held, application=plan.application),) * move.lacks
+        return replace(
+            part,
+            plan=replace(plan, notes=(*plan.notes, move.held), held_back=(*plan.held_back, *held)),
+        )
+    if not (move.resumes or move.leaves):
+        return part
+    own = list(_steps(fleet, part, move, steady))
+    waits = {one.cluster: one.id for one in own if isinstance(one, WaitCronJobStep)}
+    steps = (
+        replace(one, needs=(*one.needs, waits[one.cluster]))
+        if isinstance(one, ScaleStep) and one.phase is Phase.RELEASE and one.cluster in waits
+        else one
+        for one in part.steps
+    )
+    notes = (*plan.notes, _sentence(fleet, move))
+    return replace(part, plan=replace(plan, notes=notes), steps=_in_order([*steps, *own]))
+
+
+def _steps(
+    fleet: FleetView, part: ApplicationSteps, move: CronJobMove, steady: tuple[StepId, ...]
+) -> Iterator[Step]:
+    """After a loss nothing waits for the old cluster: the resume itself looks whether that still answers."""
+    assert move.home is not None
+    name, ref, needs = part.plan.application, move.ref, list[StepId]()
+    start = _start(fleet, part, move.home) if move.resumes else ()
+    clusters = _holders(fleet, fleet.releases[name], ref)
+
+    def step(cluster: ClusterName, word: str, needs: Collection[StepId], reason: str) -> CronJobStep:
+        applies = (one for one in part.steps if isinstance(one, ObjectStep) and one.object == ref)
+        return CronJobStep(
+            id=_id(word, cluster, ref),
+            application=name,
+            phase=Phase.RELEASE,
+            cluster=cluster,
+            object=ref,
+            suspend=word == "suspend",
+            others=tuple(one for one in clusters if one != cluster),
+            despite=move.despite,
+            needs=tuple(dict.fromkeys((*needs, *ids(one for one in applies if one.cluster == cluster)))),
+            reason=reason,
+        )
+
+    for cluster in move.leaves:
+        yield (suspends := step(cluster, "suspend", start, f"suspends {ref} in {cluster}"))
+        if move.resumes and not fleet.unplanned:
+            needs.append(_id("cron-job-ended", cluster, ref))
+            yield WaitCronJobStep(
+                id=needs[-1],
+                application=name,
+                phase=Phase.RELEASE,
+                cluster=cluster,
+                object=ref,
+                needs=(suspends.id,),
+                reason=f"the Job of {ref} in {cluster} must end",
+            )
+    if move.resumes:
+        grown = (one for one in part.steps if isinstance(one, ScaleStep) and one.after > one.before)
+        here = ids(one for one in grown if one.cluster == move.home)
+        yield step(move.home, "resume", (*start, *needs, *here, *steady), f"resumes {ref} in {move.home}")
+
+
+def _id(word: str, cluster: ClusterName, ref: ObjectRef) -> StepId:
+    return StepId(f"{word}:{cluster}:{ref.namespace}.{ref.name}")
+
+
+def _start(fleet: FleetView, part: ApplicationSteps, home: ClusterName) -> tuple[StepId, ...]:
+    """The steps after which it moves: the application is ready at its new home, or after a loss its clients have moved."""
+    records = [one for one in part.steps if isinstance(one, ChangeRecordsStep)]
+    if fleet.unplanned and records:
+        return ids(records[:1])
+    releases = {one.id for one in part.steps if isinstance(one, ScaleStep) and one.phase is Phase.RELEASE}
+    waits = (one for one in part.steps if isinstance(one, WaitReadyStep) and home in one.clusters)
+    return ids(one for one in waits if releases.isdisjoint(with_their_needs([one.id], part.steps)))
+
+
+def _in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
+    """Each step after those that it needs."""
+    by_id, found = {one.id: one for one in steps}, dict[StepId, Step]()
+    for step in steps:
+        path = [step]
+        while path:
+            open_ = [by_id[name] for name in path[-1].needs if name in by_id and name not in found]
+            if not open_:
+                found.setdefault(path[-1].id, path[-1])
+            path = [*path, open_[0]] if open_ else path[:-1]
+    return tuple(found.values())
+
+
+def _sentence(fleet: FleetView, move: CronJobMove) -> str:
+    if not move.resumes:
+        return f"{move.ref} stays due in {move.home}, and is suspended in {some(move.leaves)}"
+    sentence = f"{move.ref} is due in {move.home} alone"
+    if move.leaves:
+        sentence += f": it is suspended in {some(move.leaves)} first"
+        states = (_state(fleet, name, move.ref) for name in move.leaves)
+        forbids = not fleet.unplanned and any(one and one.forbids_overlap for one in states)
+        sentence += ", and a Job that runs there is awaited" * forbids
+    if move.despite:
+        sentence += f"; it could run twice if {some(move.despite)} is only cut off by a partition, and is suspended there once that answers"
+    return sentence
+
+
+def owed_suspensions(fleet: FleetView, application: Application) -> ApplicationSteps:
+    """Suspends the CronJobs that are due in a second cluster: in every mode, but only `auto` undoes a person's resume."""
+    name, steps = suspension_part_name(application.name), list[Step]()
+    release = fleet.releases[application.name]
+    serving = _serving(fleet, application, release, empty_part(application).plan)
+    for ref in once_refs(release):
+        states = {one: _state(fleet, one, ref) for one in _holders(fleet, release, ref)}
+        due = [one for one, state in states.items() if state and state.due and state.marked]
+        home = next((one for one in serving if one in due), None)
+        for cluster in (one for one in due if home not in (None, one) and fleet.fresh(one)):
+            by_hand = any(state and state.due and state.by_others for state in states.values())
+            away = (cluster, application.name) in fleet.snapshot.away
+            if application.mode is Mode.AUTO or away or not by_hand:
+                assert home is not None
+                steps.append(
+                    CronJobStep(
+                        id=_id("suspend", cluster, ref),
+                        application=name,
+                        phase=Phase.RELEASE,
+                        cluster=cluster,
+                        object=ref,
+                        suspend=True,
+                        others=(home,),
+                        reason=f"suspends {ref} in {cluster}, since it is due in {home}",
+                    )
+                )
+    notes = tuple(one.reason for one in steps)
+    return ApplicationSteps(
+        plan=ApplicationPlan(application=name, mode=Mode.AUTO, notes=notes), steps=tuple(steps)
+    )

@@ -1,0 +1,369 @@
+"""Plans a deploy: every cluster of an application gets its objects, and the replicas of its workloads are divided among them.
+
+It adds before it takes away (I10), and moves replicas between clusters only where their number changed. A cluster that
+cannot be asked delays no other: it is owed its objects.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from failover.model.ids import ClusterName
+from failover.model.objects import (
+    ClusterObjects,
+    ObjectAction,
+    ObjectStanding,
+    Release,
+    object_of,
+)
+from failover.model.plan import ApplicationPlan, ObjectRow, Placement
+from failover.model.policy import Application
+from failover.model.reasons import Refusal
+from failover.model.steps import ObjectStep, Step, WaitReadyStep
+from failover.model.text import counted, some
+from failover.planner.fleet_view import FleetView
+from failover.planner.intended.names import AfterPlan, duties_of
+from failover.planner.intended.versions import with_newer_version
+from failover.planner.moves.losses import Eligibility
+from failover.planner.objects.cluster_work import wait_until_served, work_in_cluster
+from failover.planner.objects.division import Division, divide, notes_of
+from failover.planner.objects.holds import Holds, held_back, is_named, with_servers_down
+from failover.planner.objects.jobs import once_jobs, without_writer
+from failover.planner.objects.object_steps import (
+    ClusterSteps,
+    ObjectWork,
+    in_order,
+    leads,
+)
+from failover.planner.objects.other_autoscalers import LEFTOVER, kept_by_autoscalers
+from failover.planner.objects.promotion import UNPROMOTED, held_until_promoted
+from failover.planner.objects.replica_steps import grow_steps, shrink_steps, wait_for_grown, watched_in
+from failover.planner.objects.residents import after_their_replicas
+from failover.planner.objects.rollout import (
+    changes,
+    first_cluster,
+    in_waves,
+    last_waits,
+    sentence_of,
+    waves_of,
+)
+from failover.planner.placement.free_capacity import FreeCapacity
+from failover.planner.records.ramp import Ramp, plan_ramp, ramp_steps
+from failover.planner.steps.builder import ApplicationSteps, Builder, ids
+from failover.planner.together.groups import groups_of
+
+Readings = Mapping[ClusterName, ClusterObjects]
+WorkByCluster = Mapping[ClusterName, Sequence[ObjectWork]]
+
+
+def plan_deploy(
+    fleet: FleetView, applications: Sequence[Application], free: FreeCapacity, targets: Eligibility
+) -> list[ApplicationSteps]:
+    """One part for each application. New replicas of all of them are placed together, because they share the room."""
+    releases = {release.application: release for release in fleet.snapshot.releases}
+    refused = {one.name: refusal for one in applications if (refusal := _refusal(fleet, one, releases))}
+    known = {one.name: (one, releases[one.name]) for one in applications if one.name not in refused}
+    readings = {name: _readings(fleet, release) for name, (_, release) in known.items()}
+    holds = {
+        name: {
+            **held_until_promoted(fleet, release, readings[name]),
+            **held_back(fleet, one, release, readings[name]),
+        }
+        for name, (one, release) in known.items()
+    }
+    divisions = divide(fleet, known, free, targets, holds)
+    return [
+        _part(fleet, *known[one.name], readings[one.name], divisions[one.name], holds[one.name])
+        if one.name in known
+        else ApplicationSteps(
+            plan=ApplicationPlan(application=one.name, mode=one.mode, left_out=refused[one.name])
+        )
+        for one in applications
+    ]
+
+
+def _refusal(fleet: FleetView, application: Application, with_release: Collection[str]) -> Refusal | None:
+    name, request = application.name, fleet.request
+    if name not in with_release:
+        sentence = f"{name} has no manifests that can be deployed: see `failover validate`"
+        return Refusal(code="no-manifests", sentence=sentence, application=name, overridable=False)
+    newer = [] if request.creates_only else with_newer_version(fleet, application)
+    is_older = not request.by_person or any(
+        fleet.snapshot.other_versions[one, name].older_in_manifests for one in newer
+    )
+    if newer and is_older:
+        sentence = (
+            f"{some(newer)} got a version of {name} after the store's backup, which this would take back"
+        )
+        refusal = Refusal(code="version", sentence=sentence, application=name, overridable=request.by_person)
+        return None if fleet.overridden(refusal) else refusal
+    return None
+
+
+# -- one application ---------------------------------------------------------------------------------------------------
+
+
+def _part(
+    fleet: FleetView,
+    application: Application,
+    release: Release,
+    readings: Readings,
+    divisions: Sequence[Division],
+    holds: Holds,
+) -> ApplicationSteps:
+    divisions, sized = kept_by_autoscalers(fleet, application, divisions, readings)
+    serving = {name for item in divisions for name in item.serving}
+    readable = [name for name, reading in readings.items() if reading.taken_mono is not None]
+    open_ = [name for name in readable if name not in holds] or readable
+    first = first_cluster(fleet, application, [name for name in open_ if name in serving] or open_)
+    bound = serving and any(group.writers for group in groups_of(fleet, application, release.workloads))
+    once = once_jobs(fleet, release, readings, first)
+    if once.refusal is not None:
+        return ApplicationSteps(
+            plan=ApplicationPlan(application=application.name, mode=application.mode, left_out=once.refusal)
+        )
+    rows: list[ObjectRow] = []
+    work: dict[ClusterName, list[ObjectWork]] = {}
+    notes = [refusal.sentence for _, refusal in sorted(holds.items())]
+    for cluster, reading in readings.items():
+        wanted = once.wanted_in(cluster, release.clusters[cluster])
+        if bound and cluster not in serving:
+            wanted = without_writer(wanted, reading)
+        found, work[cluster] = work_in_cluster(
+            fleet, application, release, wanted, reading, once, held=cluster in holds
+        )
+        notes += _owed(reading, found)
+        rows += found
+    names = _names(fleet, application, divisions, [name for name in readable if name not in holds], rows)
+    steps, told = _steps(fleet, application, release, readings, divisions, work, holds, names)
+    notes += (*names.notes, *(refusal.sentence for refusal in names.held_back))
+    notes += (*told, *_keep_their_pods(steps), *_of_replacements(fleet, rows))
+    added = sum(max(0, item.after[name] - item.before[name]) for item in divisions for name in item.after)
+    wanted_more = added + sum(item.unplaced for item in divisions)
+    if added < wanted_more:
+        notes.append(f"{wanted_more - added} of {wanted_more} new replicas have no place yet")
+    notes += (*notes_of(fleet, application, divisions), *_rewritten(release, rows))
+    notes += (refusal.sentence for refusal in sized)
+    part = ApplicationPlan(
+        application=application.name,
+        mode=application.mode,
+        on_new_nodes=sum(sum(item.on_new_nodes.values()) for item in divisions),
+        notes=tuple(notes),
+        records=tuple(change for _, change in names.net),
+        record_zones=tuple(zone for zone, _ in names.net),
+        placements=tuple(_row(fleet, item, name) for item in divisions for name in sorted(item.after)),
+        lost=wanted_more,
+        replaced=added,
+        unplaced=wanted_more - added,
+        demand=sum(item.total for item in divisions),
+        capacity_after=sum(sum(item.after.values()) for item in divisions),
+        objects=tuple(rows),
+        release=release.version,
+        awaits_promotion=tuple(name for name, one in sorted(holds.items()) if one.code == UNPROMOTED),
+        held_back=(
+            *(refusal for _, refusal in sorted(holds.items()) if refusal.code != UNPROMOTED),
+            *(one for one in sized if one.code == LEFTOVER),
+        ),
+    )
+    return ApplicationSteps(plan=part, steps=steps)
+
+
+def _names(
+    fleet: FleetView,
+    application: Application,
+    divisions: Sequence[Division],
+    reached: Sequence[ClusterName],
+    rows: Sequence[ObjectRow],
+) -> Ramp:
+    """A person's deploy publishes the clusters that serve afterwards, and takes out those that it empties or that have left a name."""
+    if not fleet.request.by_person or not application.dns or not reached:
+        return Ramp()
+    after = {
+        (name, item.workload.ref): 0 if name in item.standby else count
+        for item in divisions
+        for name, count in item.after.items()
+    }
+    rolling = {row.cluster for row in rows if row.applied and row.object.workload}
+    renewed = [
+        name
+        for name in reached
+        if name in rolling or (name, application.name) in fleet.snapshot.other_versions
+    ]
+    duties = duties_of(fleet, application, AfterPlan(replicas=after, renewed=renewed))
+    emptied = {
+        name for item in divisions for name, count in item.after.items() if item.before[name] and not count
+    }
+    departed = fleet.entries.keys() - {cluster for name in application.dns for cluster in name.clusters}
+    return plan_ramp(fleet, application, duties, emptied | departed)
+
+
+def _steps(
+    fleet: FleetView,
+    application: Application,
+    release: Release,
+    readings: Readings,
+    divisions: Sequence[Division],
+    work: WorkByCluster,
+    holds: Holds,
+    names: Ramp,
+) -> tuple[tuple[Step, ...], list[str]]:
+    """All steps of an application, and sentences about their order. Replicas are added once their objects stand, and taken away
+    once every wave has served. The deploy ends when the last clusters have rolled the version out.
+    """
+    served = {
+        name: wait_until_served(fleet, release, name, items)
+        for name, items in work.items()
+        if name not in holds
+    }
+    objects = _ordered(
+        work, {name: wait for name, wait in served.items() if readings[name].taken_mono is not None}
+    )
+    grow = grow_steps(fleet, application, divisions, objects)
+    watched = {
+        name: watched_in(fleet, release, reading, objects[name], divisions, grow)
+        for name, reading in readings.items()
+        if reading.taken_mono is not None and name not in holds
+    }
+    changed = [
+        name
+        for name in watched
+        if _has_a_version(application, readings[name], work[name]) and any(map(changes, objects[name].steps))
+    ]
+    lacking = [name for name in watched if name not in changed and objects[name].applies]
+    one_by_one = any(one.replaced for one in objects.values())
+    waves = waves_of(fleet, application, release, changed, lacking, one_by_one=one_by_one, held=holds)
+    objects, soaks = in_waves(fleet, application, waves, objects, watched)
+    ready = wait_for_grown(application, grow)
+    shrink = shrink_steps(application, divisions, objects, (*ids(ready), *ids(soaks[-1:])))
+    soaked = {name for wave in waves[:-1] for name in wave}
+    failing = [name for name in watched if fleet.kind(name).no_longer_serves and objects[name].applies]
+    unseen = {
+        name: one
+        for name, one in watched.items()
+        if name not in soaked and not fleet.kind(name).no_longer_serves and not fleet.request.creates_only
+    }
+    shrunk = {name: ids(one for one in shrink if one.cluster == name) for name in unseen}
+    last = last_waits(application, unseen, {} if names.stages else shrunk)
+    before_names = (
+        *ids(ready),
+        *ids(soaks),
+        *ids(last),
+        *(end for one in objects.values() for end in one.ends),
+    )
+    records = ramp_steps(
+        fleet, Builder(application=application.name), names, before_names, then_shrinks=bool(shrink)
+    )
+    shrink = [replace(step, needs=(*step.needs, *ids(records[-1:]))) for step in shrink]
+    told = [sentence_of(waves, soaks, watched)] if waves else []
+    told += _awaited(last, failing)
+    made = (step for _, one in sorted(objects.items()) for step in one.steps)
+    waits = {one.served for one in objects.values()}
+    end: list[Step] = [*last, *records, *shrink] if records else [*shrink, *last]
+    return after_their_replicas((*made, *soaks, *grow, *ready, *end), waits), told
+
+
+def _awaited(waits: Sequence[WaitReadyStep], failing: Sequence[ClusterName]) -> Iterator[str]:
+    """Says what the deploy waits for before it ends."""
+    refs = {str(object_of(ref)) for wait in waits for _, ref, _ in wait.targets}
+    refs |= {str(ref) for wait in waits for _, ref in wait.objects}
+    if refs:
+        where = some((name for wait in waits for name in wait.clusters), 3)
+        yield f"the deploy ends once the rollout of {some(sorted(refs), 3)} is complete in {where}"
+    if failing:
+        yield f"the deploy does not wait for the rollout in {some(failing)}, where no client is served"
+
+
+def _rewritten(release: Release, rows: Sequence[ObjectRow]) -> Iterator[str]:
+    """Says where an applied object departs from its manifest."""
+    applied = {row.object for row in rows if row.applied}
+    for item in next(iter(release.clusters.values()), ()):
+        if item.traits.rewritten and item.ref in applied:
+            yield f"{item.ref}: {item.traits.rewritten}"
+
+
+def _of_replacements(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[str]:
+    """Warns of the interruption, and names each `--replace` that replaces nothing."""
+    if not fleet.request.replace:
+        return
+    replaced = {row.object for row in rows if row.applied and row.standing is ObjectStanding.REFUSED}
+    if pods := sorted(str(ref) for ref in replaced if ref.workload or ref.kind == "DaemonSet"):
+        yield f"{some(pods)}: each cluster in turn has no such pod from the deletion until the new ones are ready"
+    for name in fleet.request.replace:
+        named = [row for row in rows if is_named(row.object, [name])]
+        if named and not any(row.standing is ObjectStanding.REFUSED for row in named):
+            yield f"`--replace {name}` is not needed: no immutable field of it changes"
+
+
+def _keep_their_pods(steps: Iterable[Step]) -> list[str]:
+    """A ReplicaSet replaces no pod by itself, so its new version is not tried."""
+    changed = (one for one in steps if isinstance(one, ObjectStep) and one.action is ObjectAction.APPLY)
+    kept = sorted({str(step.object) for step in changed if step.uid and step.object.kind == "ReplicaSet"})
+    return [f"{some(kept)}: its pods stay as they are; delete them to start new ones"] if kept else []
+
+
+def _readings(fleet: FleetView, release: Release) -> dict[ClusterName, ClusterObjects]:
+    """The objects of each cluster of the release; without any where the cluster cannot be asked."""
+    seen = {one.cluster: one for one in fleet.snapshot.objects}
+    found = {
+        name: seen.get(name, ClusterObjects(cluster=name, taken_mono=None))
+        for name in sorted(release.clusters)
+    }
+    return {
+        name: with_servers_down(fleet, release, reading)
+        if fleet.control_is_up(name)
+        else replace(reading, taken_mono=None, states=())
+        for name, reading in found.items()
+    }
+
+
+def _has_a_version(application: Application, reading: ClusterObjects, work: Sequence[ObjectWork]) -> bool:
+    """Whether the cluster holds objects of the application already, other than a namespace that was created for it."""
+    changed = (one.change.object for one in work if one.change is not None and one.change.uid)
+    owned = (row.ref for row in reading.owned if row.application == application.name)
+    return any(owned) or any(ref.kind != "Namespace" for ref in changed)
+
+
+def _owed(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
+    owed = [str(row.object) for row in rows if row.standing is ObjectStanding.OWED]
+    if not owed:
+        return []
+    if reading.taken_mono is not None:
+        return [
+            f"{reading.cluster} keeps what it has of {some(owed)}: it did not answer for these, or the controller lacks their contents. `failover deploy` from their folder sends the values of a pushed Secret"
+        ]
+    lacks = counted(len(owed), "object")
+    return [
+        f"{reading.cluster} cannot be asked now: it is owed {lacks}, and gets what it lacks once it is back and stable"
+    ]
+
+
+def _ordered(
+    work: WorkByCluster, served: Mapping[ClusterName, WaitReadyStep | None]
+) -> dict[ClusterName, ClusterSteps]:
+    """The steps of each cluster. A hook that runs once in the fleet, such as a migration, comes before those of all clusters."""
+    found = {name: in_order(items, served=served.get(name)) for name, items in work.items() if leads(items)}
+    after = tuple(step for steps in found.values() for step in steps.hooks)
+    return {
+        name: found.get(name) or in_order(items, after=after, served=served.get(name))
+        for name, items in work.items()
+    }
+
+
+def _row(fleet: FleetView, item: Division, cluster: ClusterName) -> Placement:
+    state = fleet.real_state(cluster, item.workload.ref)
+    before, after = item.before[cluster], item.after[cluster]
+    word = (
+        f"gets {after - before} more"
+        if after > before
+        else f"gives up {before - after}"
+        if after < before
+        else "stays"
+    )
+    return Placement(
+        workload=item.workload.ref,
+        cluster=cluster,
+        before=before,
+        after=after,
+        ready=min(state.ready, state.wanted) if state is not None else 0,
+        reason=f"{word}: {item.meaning}",
+        own=after if item.written is not None and len(item.after) == len(item.workload.placement) else None,
+    )

@@ -1,0 +1,483 @@
+"""Divides the replicas of a deploy among clusters. Replicas that run stay; only the difference is placed, or taken away."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from math import ceil
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.objects import Release
+from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
+from failover.model.text import some
+from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
+from failover.planner.moves.volumes import clusters_with_its_data
+from failover.planner.objects.drained import drained_without
+from failover.planner.objects.residents import companions, is_resident
+from failover.planner.placement.adapter import JointPlacement
+from failover.planner.placement.free_capacity import FreeCapacity
+from failover.planner.placement.new_nodes import new_nodes_note
+from failover.planner.presence import Presence, presence_in
+from failover.planner.target.division import divided
+from failover.planner.target.resting import resting_of
+from failover.planner.together.groups import (
+    Group,
+    groups_of,
+    published_in,
+    runs_in_each,
+    scales_to_zero,
+    wanted,
+)
+from failover.planner.together.placing import place_together
+from failover.planner.together.torn import torn_clusters, torn_sentence
+
+Candidates = dict[ClusterName, tuple[PlacementRule, WorkloadState]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Division:
+    """How many replicas of a workload each cluster gets. `before`, `after`: by cluster.
+
+    `written`: the number in the manifest; None where an autoscaler owns it. `each`: it holds for every serving cluster.
+    """
+
+    workload: Workload
+    written: int | None
+    before: Mapping[ClusterName, int]
+    after: Mapping[ClusterName, int]
+    each: bool = False
+    unplaced: int = 0
+    on_new_nodes: Mapping[ClusterName, int] = field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    standby: frozenset[ClusterName] = frozenset()
+    """Clusters that run it for their API server alone."""
+    frozen: frozenset[ClusterName] = frozenset()
+    """Clusters that do not get the version."""
+    waits_for: tuple[ClusterName, ...] = ()
+    """Clusters that run more than their share, and cannot be changed now."""
+
+    @property
+    def serving(self) -> list[ClusterName]:
+        """The clusters in which it serves clients afterwards."""
+        return [name for name, replicas in self.after.items() if replicas and name not in self.standby]
+
+    @property
+    def total(self) -> int:
+        """The replicas that all clusters should run."""
+        return sum(self.after.values()) + self.unplaced
+
+    @property
+    def meaning(self) -> str:
+        """`9 in all clusters`."""
+        if self.written is None:
+            return "as many as its autoscaler wants"
+        if self.each:
+            return f"{self.written} in each cluster"
+        if self.waits_for:
+            return f"{self.written} in all clusters, but {self.total} until a later deploy can change {some(self.waits_for)}"
+        if self.standby:
+            return f"{self.written} in all clusters, and one for the API server of each that has no share"
+        raised = f", raised to {self.total} so that each has one" if self.total > self.written > 0 else ""
+        return f"{self.written} in all clusters{raised}"
+
+
+def divide(
+    fleet: FleetView,
+    releases: Mapping[ApplicationName, tuple[Application, Release]],
+    free: FreeCapacity,
+    targets: Eligibility,
+    held: Mapping[ApplicationName, Collection[ClusterName]],
+) -> dict[ApplicationName, list[Division]]:
+    """The divisions of all workloads. New replicas of all applications are placed together, because they share the room.
+
+    `held`: the clusters that do not get the version. Their replicas count, and do not change.
+    """
+    found: dict[ApplicationName, list[Division]] = {}
+    cases: dict[ApplicationName, list[PlacementRequest]] = {}
+    groups: dict[WorkloadRef, Group] = {}
+    for name, (application, release) in releases.items():
+        written = {ref: item.replicas for ref, item in release.workloads.items()}
+        running = [ref for ref, replicas in written.items() if replicas != 0]
+        groups |= {ref: group for group in groups_of(fleet, application, running) for ref in group.least}
+        found[name], cases[name] = [], []
+        for workload in (one for one in application.workloads if one.ref in written):
+            group, replicas = groups.get(workload.ref), written[workload.ref]
+            if (
+                replicas is None
+                and group is None
+                and not (fleet.request.creates_only and is_single_writer(fleet, workload))
+            ):
+                found[name].append(_started(fleet, application, workload, held[name]))
+            elif not fleet.request.creates_only:
+                item = _frozen(fleet, _as_it_runs(fleet, application, workload, replicas, group), held[name])
+                found[name].append(item)
+                cases[name] += [_case(fleet, application, item, group, targets)] if replicas != 0 else []
+            elif is_resident(workload):
+                found[name].append(_started(fleet, application, workload, held[name]))
+    asked, placed = place_together(fleet, cases, free, targets)
+    by_workload = {case.workload.ref: case for some_cases in asked.values() for case in some_cases}
+    return {
+        name: [
+            _with_residence(
+                fleet,
+                releases[name],
+                _settled(fleet, releases[name][0], item, by_workload.get(item.workload.ref), placed),
+            )
+            for item in items
+        ]
+        for name, items in found.items()
+    }
+
+
+def _frozen(fleet: FleetView, item: Division, held: Collection[ClusterName]) -> Division:
+    """The division in which these clusters keep their replicas. A workload that they lack stays absent."""
+    if not held:
+        return item
+    absent = {name for name in held if fleet.is_to_be_created(name, item.workload.ref)}
+    before = {name: number for name, number in item.before.items() if name not in absent}
+    after = {name: before[name] if name in held else item.after[name] for name in before}
+    return replace(item, before=before, after=after, frozen=frozenset(held))
+
+
+def _with_residence(fleet: FleetView, deployed: tuple[Application, Release], item: Division) -> Division:
+    """The division with a replica of a webhook's server in each cluster that has no share of it."""
+    if not is_resident(item.workload) or item.written == 0:
+        return item
+    before, after, standby = dict(item.before), dict(item.after), set[ClusterName]()
+    for name in (rule.cluster for rule in item.workload.placement):
+        state = fleet.real_state(name, item.workload.ref)
+        changes = name not in item.frozen and _may_change(fleet, name) and name in deployed[1].clusters
+        if state is None or (name not in before and (state.wanted or not changes)):
+            continue
+        before[name] = state.wanted
+        if not after.get(name):
+            after[name] = 1 if changes else state.wanted
+            standby.add(name)
+    return replace(item, before=before, after=after, standby=frozenset(standby))
+
+
+def _started(
+    fleet: FleetView, application: Application, workload: Workload, held: Collection[ClusterName]
+) -> Division:
+    """An autoscaler sizes the workload. It does nothing at 0 replicas, so a new or stopped one gets its first, except in a reserve."""
+    before, after, active = {}, {}, _active(fleet, application, workload, held)
+    restarts = _restarts_in(fleet, application, workload, active)
+    for rule in workload.placement:
+        state = fleet.state(rule.cluster, workload.ref)
+        if state is not None:
+            lacking = fleet.creations.missing.get((rule.cluster, application.name), ())
+            new = any(item.ref.workload == workload.ref for _, item in lacking)
+            before[rule.cluster] = state.wanted
+            after[rule.cluster] = max(
+                state.wanted, int((new and rule.cluster in active) or rule.cluster in restarts)
+            )
+    return _frozen(fleet, Division(workload=workload, written=None, before=before, after=after), held)
+
+
+def _restarts_in(
+    fleet: FleetView, application: Application, workload: Workload, active: Collection[ClusterName]
+) -> list[ClusterName]:
+    """The clusters in which a person's deploy starts an autoscaled workload that has 0 replicas everywhere."""
+    states = {
+        rule.cluster: state
+        for rule in sorted(workload.placement, key=lambda one: (one.group, -one.weight))
+        if (state := fleet.state(rule.cluster, workload.ref)) is not None
+    }
+    left = {name for name in states if _is_left(fleet, application, workload, name)}
+    single = is_single_writer(fleet, workload)
+    runs = any(state.wanted for name, state in states.items() if single or name not in left)
+    if runs or not fleet.request.by_person or any(map(scales_to_zero, states.values())):
+        return []
+    found = [
+        name
+        for name in states
+        if name in active and name not in left and fleet.carries(name) and _may_change(fleet, name)
+        if not states[name].unscalable
+    ]
+    homes = clusters_with_its_data(fleet, application, workload) if single else []
+    return [name for name in found if name in homes or not homes][: 1 if single else None]
+
+
+def _active(
+    fleet: FleetView, application: Application, workload: Workload, held: Collection[ClusterName]
+) -> set[ClusterName]:
+    """The clusters up to the first group that can serve, and those with a minimum or a standby."""
+    rules = [rule for rule in workload.placement if rule.max_replicas != 0]
+    weighted = sorted(
+        (one for one in rules if one.weight), key=lambda one: (one.group, -one.weight, one.cluster)
+    )
+    serving = (
+        rule.group
+        for rule in weighted
+        if fleet.state(rule.cluster, workload.ref) is not None
+        and fleet.carries(rule.cluster)
+        and not _is_left(fleet, application, workload, rule.cluster)
+        and not (rule.cluster in held and fleet.is_to_be_created(rule.cluster, workload.ref))
+    )
+    first = min(serving, default=weighted[0].group if weighted else 0)
+    reserves = [rule.cluster for rule in weighted if rule.group > first][1 if workload.standby else 0 :]
+    return {
+        rule.cluster for rule in rules if rule.min_replicas or (rule.weight and rule.cluster not in reserves)
+    }
+
+
+def _as_it_runs(
+    fleet: FleetView, application: Application, workload: Workload, written: int | None, group: Group | None
+) -> Division:
+    """The workload before anything is placed. Clusters that lack the writer of its group stop it, unless clients go there."""
+    before = {
+        rule.cluster: state.wanted
+        for rule in workload.placement
+        if (state := fleet.state(rule.cluster, workload.ref)) is not None
+        and not _is_left(fleet, application, workload, rule.cluster)  # a failback decides about these
+        and not fleet.kind(rule.cluster).no_longer_serves  # its replicas help no client
+    }
+    after = dict(before)
+    bound_to = group.writers_in(fleet) & before.keys() if group is not None else None
+    if bound_to:
+        useless = before.keys() - bound_to - published_in(fleet, application)
+        after |= {name: 0 for name in useless if _may_change(fleet, name)}
+    return Division(
+        workload=workload, written=written, before=before, after=after, each=runs_in_each(fleet, workload)
+    )
+
+
+def _is_left(fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName) -> bool:
+    """Whether the application was moved away from the cluster, and does not have replicas and clients there again.
+
+    A single writer there may be the old copy, so it never counts.
+    """
+    presence = presence_in(fleet, application, cluster)
+    if presence is Presence.PRESENT:
+        return cluster in drained_without(fleet, application)
+    has_replicas = any(wanted(fleet, cluster, other.ref) for other in application.workloads)
+    return is_single_writer(fleet, workload) or not presence.counts(has_replicas=has_replicas)
+
+
+def _may_change(fleet: FleetView, cluster: ClusterName) -> bool:
+    return fleet.control_is_up(cluster) and fleet.fresh(cluster)
+
+
+def _case(
+    fleet: FleetView, application: Application, item: Division, group: Group | None, targets: Eligibility
+) -> PlacementRequest:
+    workload, kept = item.workload, sum(item.after.values())
+    more = max(0, (item.written or 0) - kept)
+    single = is_single_writer(fleet, workload)
+    if single and item.written is None and not kept:
+        more = 1
+    notes: dict[str, None] = {}
+    found = {
+        name: one
+        for name, one in candidates(fleet, application, workload, targets, notes).items()
+        if name in item.before and name not in item.frozen
+    }
+    if not single:
+        short = _below_rest(fleet, application, item, found)
+        more = max(more, sum(resting - item.after[name] for name, resting in short.items()))
+        for name, resting in short.items():
+            found[name] = (replace(found[name][0], min_replicas=resting), found[name][1])
+    runs_in = _writer_runs_in(fleet, application, workload) if single else []
+    homes = clusters_with_its_data(fleet, application, workload) if single and not runs_in else []
+    found = {name: one for name, one in found.items() if name in homes or not homes}
+    left_behind = [name for name in runs_in if name not in item.before]
+    told = (
+        f"{workload.ref} has a single writer, which may still run in {name}; no second is started. "
+        f"`failover evacuate {name} --override single-writer` moves it"
+        for name in left_behind[: 1 if more else 0]
+    )
+    return PlacementRequest(
+        application=application,
+        workload=workload,
+        loss=Loss(replicas=more, demand=kept + more, kept=kept, unknown=False),
+        single=single,
+        candidates=_for_writer(runs_in, found, first=group is None) if single else found,
+        notes=(
+            *told,
+            *([f"{workload.ref} starts only where its volumes are: {some(homes)}"] * bool(homes and more)),
+        ),
+    )
+
+
+def _off_rest(fleet: FleetView, application: Application, item: Division) -> Mapping[ClusterName, int]:
+    """The resting replicas of a workload that runs have moved, if the deploy leaves its total as it is. The deploy steps towards them."""
+    replicas = resting_of(fleet, application).get(item.workload.ref)
+    if replicas is None or item.each or replicas.total != item.written:
+        return {}
+    return replicas.resting if any(one.added for one in replicas.clusters.values()) else {}
+
+
+def _below_rest(
+    fleet: FleetView, application: Application, item: Division, found: Candidates
+) -> dict[ClusterName, int]:
+    """The resting replicas of those candidates that run fewer, within the limits of their rules."""
+    resting = _off_rest(fleet, application, item)
+    return {
+        name: count
+        for name, (rule, _) in found.items()
+        if max(item.after[name], rule.min_replicas) < (count := resting.get(name, 0))
+        and (rule.max_replicas is None or count <= rule.max_replicas)
+    }
+
+
+def _writer_runs_in(fleet: FleetView, application: Application, workload: Workload) -> list[ClusterName]:
+    """Clusters that want a single writer. One that the application has left counts unless the writer has left it too."""
+    running = [rule.cluster for rule in workload.placement if wanted(fleet, rule.cluster, workload.ref)]
+    return [name for name in running if (name, application.name) not in fleet.snapshot.away] or running
+
+
+def _for_writer(running: Sequence[ClusterName], found: Candidates, *, first: bool) -> Candidates:
+    """A single writer grows where it runs. One that runs nowhere may start anywhere, or in the `first` cluster alone."""
+    if running:
+        return {name: found[name] for name in running if name in found and len(running) == 1}
+    order = sorted(found, key=lambda name: (found[name][0].group, -found[name][0].weight))
+    return {name: found[name] for name in (order[:1] if first else order)}
+
+
+def _settled(
+    fleet: FleetView,
+    application: Application,
+    item: Division,
+    case: PlacementRequest | None,
+    placed: JointPlacement,
+) -> Division:
+    """The division with the replicas that found a place, and without those that are too many."""
+    if case is not None:
+        totals = placed.totals.get(case.key, {})
+        after = {
+            name: max(replicas, totals.get(name, 0)) if name in case.candidates else replicas
+            for name, replicas in item.after.items()
+        }
+        added = sum(after.values()) - sum(item.after.values())
+        unplaced = case.loss.replicas - added
+        if item.written is not None and not item.each:
+            unplaced = min(unplaced, item.written - sum(after.values()))
+        new_nodes = placed.on_new_nodes.get(case.key, {})
+        item = replace(
+            item,
+            after=after,
+            unplaced=max(0, unplaced),
+            on_new_nodes=new_nodes,
+            notes=case.notes,
+        )
+    if item.written is None:
+        return item
+    open_to = [name for name in item.after if _may_change(fleet, name) and name not in item.frozen]
+    least = case.least if case is not None else 0
+    if item.written and is_resident(item.workload) and not companions(application, item.workload):
+        least = item.written if item.each else 1  # no cluster is on standby: each runs the whole application
+        item = replace(item, after={**item.after, **{name: max(least, item.after[name]) for name in open_to}})
+        item = replace(
+            item, unplaced=min(item.unplaced, max(0, (item.written or 0) - sum(item.after.values())))
+        )
+    if item.each:
+        capped = {name: min(item.after[name], item.written or 0) for name in open_to}
+        return replace(item, after={**item.after, **capped})
+    item = _without_idle_surplus(fleet, application, item, open_to, least=least)
+    resting = _off_rest(fleet, application, item)
+    if waiting := _down_to_their_shares(item, open_to, resting, least=least):
+        return waiting
+    if for_clients := _for_clients(fleet, application, item):
+        kept = {
+            rule.cluster: max(
+                rule.min_replicas, resting.get(rule.cluster, 0), for_clients.get(rule.cluster, 0)
+            )
+            for rule in item.workload.placement
+        }
+        item = replace(item, after=_less(item, open_to, kept, least=least))
+    return replace(item, after=_less(item, open_to, resting, least=least))
+
+
+def _down_to_their_shares(
+    item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
+) -> Division | None:
+    """The division if a surplus stands in clusters that the deploy cannot change. The others keep their shares, for their own clients."""
+    if not item.written or sum(item.after.values()) <= item.written:
+        return None
+    shares = resting or divided(item.written, item.workload, item.before, {})
+    fuller = sorted(
+        name for name, count in item.after.items() if name not in open_to and count > shares.get(name, 0)
+    )
+    after = _less(item, open_to, shares, least=least)
+    too_many = sum(after.values()) > item.written
+    return replace(item, after=after, waits_for=tuple(fuller)) if fuller and too_many else None
+
+
+def _for_clients(fleet: FleetView, application: Application, item: Division) -> dict[ClusterName, int]:
+    """During a move, the replicas that each cluster needs at least for its share of the clients. A surplus goes elsewhere first."""
+    if sum(item.after.values()) <= (item.written or 0) or all(
+        rule.cluster in item.after for rule in item.workload.placement
+    ):
+        return {}
+    need = need_of(fleet, application, item.workload, item.written)
+    found = service(clients_in(fleet, application), need, item.after, floor=application.floor)
+    return {name: ceil(LEAST_READY * needed) for name, needed in found.needed.items()}
+
+
+def _without_idle_surplus(
+    fleet: FleetView, application: Application, item: Division, open_to: Sequence[ClusterName], *, least: int
+) -> Division:
+    """During a move, clusters that get no clients give first, down to their shares: the others carry the clients of those that are away."""
+    after, written = dict(item.after), item.written or 0
+    if sum(after.values()) <= written or all(rule.cluster in after for rule in item.workload.placement):
+        return item
+    published = published_in(fleet, application)
+    shares = _off_rest(fleet, application, item) or divided(written, item.workload, {}, {})
+    for name in sorted(set(open_to) - published) if published else ():
+        spare = after[name] - max(least, shares.get(name, 0))
+        after[name] -= max(0, min(spare, sum(after.values()) - written))
+    return replace(item, after=after)
+
+
+def _less(
+    item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
+) -> dict[ClusterName, int]:
+    """Takes surplus replicas away, one by one where a cluster is furthest above its share. Each keeps `least`, and its `resting` ones."""
+    after = dict(item.after)
+    rules = {rule.cluster: rule for rule in item.workload.placement}
+    for _ in range(sum(after.values()) - (item.written or 0)):
+        above = [name for name in open_to if after[name] > max(least, resting.get(name, 0))]
+        able = [name for name in above if after[name] > rules[name].min_replicas] or above
+        if not able:
+            break
+        fullest = max(able, key=lambda name: (_pressure(rules[name], after[name]), name))
+        after[fullest] -= 1
+    return after
+
+
+def _pressure(rule: PlacementRule, replicas: int) -> tuple[int, float]:
+    """Clusters of later groups give first, then those with the most replicas for their weight."""
+    return rule.group, replicas / rule.weight if rule.weight else float("inf")
+
+
+def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Division]) -> Iterator[str]:
+    """Says which defaults apply, why clusters stay empty, and which of them are torn afterwards."""
+    yield from dict.fromkeys(note for item in divisions for note in item.notes)
+    yield from (f"{item.workload.ref} is to run {item.meaning}" for item in divisions if item.waits_for)
+    if drained := sorted(drained_without(fleet, application)):
+        yield f"{some(drained)} is drained, and gets no replicas: after its failback, `failover rebalance` gives it a share"
+    yield from new_nodes_note([item.on_new_nodes for item in divisions])
+    by_default = [
+        item
+        for item in divisions
+        if item.each and item.workload.replicas is None and item.after != item.before
+    ]
+    if by_default:
+        yield (
+            f"each serving cluster runs its own {some((item.workload.ref.name for item in by_default), 3)} (`replicas: each`, the "
+            "default for one replica). To keep a scheduler to one copy in the fleet, list it under `workloads` with `writers: single`"
+        )
+    after = {(name, item.workload.ref): number for item in divisions for name, number in item.after.items()}
+
+    def afterwards(cluster: ClusterName, ref: WorkloadRef) -> WorkloadState | None:
+        return (
+            replace(fleet.states[cluster, ref], wanted=after[cluster, ref])
+            if (cluster, ref) in after
+            else None
+        )
+
+    if torn := torn_clusters(application, afterwards):
+        yield torn_sentence(application, torn)

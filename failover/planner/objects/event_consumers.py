@@ -1,0 +1,133 @@
+"""Pauses KEDA's ScaledJobs and scale-to-zero ScaledObjects in standby and drained clusters, and resumes them where the application serves.
+
+Their 0 replicas may only mean that there is no load, so the number of replicas cannot carry the pause.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from failover.model.cron_jobs import CronJobStep
+from failover.model.ids import ClusterName, StepId
+from failover.model.objects import ObjectRef, Release
+from failover.model.plan import ApplicationPlan
+from failover.model.policy import Application
+from failover.model.steps import ObjectStep, Phase, ProveGoneStep, ScaleStep, Step, WaitObjectStep
+from failover.model.text import some
+from failover.planner.clients.needs import clients_in
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.objects.residents import is_resident
+from failover.planner.objects.serving import is_open, replicas_after, serving_clusters
+from failover.planner.steps.builder import ApplicationSteps, ids
+from failover.planner.together.groups import scales_to_zero
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConsumerMove:
+    """The clusters in which one ScaledJob or ScaledObject has to be resumed, and those in which it has to be paused."""
+
+    ref: ObjectRef
+    resumes: tuple[ClusterName, ...]
+    pauses: tuple[ClusterName, ...]
+
+
+def consumer_refs(release: Release) -> list[ObjectRef]:
+    found = (
+        item.ref for items in release.clusters.values() for item in items if item.traits.pauses_in_standby
+    )
+    return list(dict.fromkeys(found))
+
+
+def consumer_moves(fleet: FleetView, application: Application, part: ApplicationSteps) -> list[ConsumerMove]:
+    """The ScaledJobs and ScaledObjects to resume or pause after `part`. It ends no pause that a person has set, and pauses nothing
+    unless a serving cluster has the object.
+    """
+    release = fleet.releases.get(application.name)
+    if release is None or not (refs := consumer_refs(release)):
+        return []
+    active, busy = _active_and_busy(fleet, application, release, part.plan)
+    applied = {(one.cluster, one.object) for one in part.steps if isinstance(one, ObjectStep)}
+    moves = []
+    for ref in refs:
+        running, paused = set[ClusterName](), set[ClusterName]()
+        for name in filter(fleet.control_is_up, release.clusters):
+            seen = fleet.inventories.get(name)
+            state = seen.cron_job(ref) if seen is not None else None
+            if state is not None and state.exists:
+                if (state.marked or (name, ref) in applied) and not state.by_others:
+                    (paused if state.suspended else running).add(name)
+            elif (name, ref) in applied:
+                paused.add(name)  # It is created paused.
+        pauses = running - active - busy if active & (running | paused) else set()
+        if paused & active or pauses:
+            moves.append(
+                ConsumerMove(ref=ref, resumes=tuple(sorted(paused & active)), pauses=tuple(sorted(pauses)))
+            )
+    return moves
+
+
+def _active_and_busy(
+    fleet: FleetView, application: Application, release: Release, part: ApplicationPlan
+) -> tuple[set[ClusterName], set[ClusterName]]:
+    """The clusters that serve afterwards, and those in which a pause would stop replicas that the plan leaves running.
+
+    A cluster without replicas is no standby if its placement group serves, unless a writer binds the application elsewhere.
+    """
+    states = (
+        (one.ref, fleet.state(rule.cluster, one.ref))
+        for one in application.workloads
+        for rule in one.placement
+    )
+    idling = {ref for ref, state in states if state is not None and scales_to_zero(state)}
+    steady = [one.ref for one in application.workloads if one.ref not in idling and not is_resident(one)]
+    clients = clients_in(fleet, application).after(zip(part.record_zones, part.records, strict=False))
+    active = set(serving_clusters(fleet, application, release, part, steady))
+    if application.beside is None and not any(is_single_writer(fleet, one) for one in application.workloads):
+        rules = [*application.placement, *(rule for one in application.workloads for rule in one.placement)]
+        groups = {rule.group for rule in rules if rule.cluster in active}
+        alike = (rule.cluster for rule in rules if rule.group in groups and rule.weight)
+        active |= {name for name in alike if is_open(fleet, application, part, name)}
+    active |= {name for name in clients.shares({}) if is_open(fleet, application, part, name)}
+    replicas = replicas_after(fleet, part)
+    return active, {name for name in release.clusters if any(replicas(name, ref) for ref in idling)}
+
+
+def with_consumer_move(
+    part: ApplicationSteps, move: ConsumerMove, steady: tuple[StepId, ...]
+) -> ApplicationSteps:
+    """Resumes come early, and no other step waits for them. Pauses follow once the clients have left."""
+
+    def step(cluster: ClusterName, word: str, needs: Sequence[StepId]) -> CronJobStep:
+        return CronJobStep(
+            id=StepId(f"{word}:{cluster}:{move.ref.kind}.{move.ref.namespace}.{move.ref.name}"),
+            application=part.plan.application,
+            phase=Phase.RELEASE if word == "pause" else Phase.CAPACITY,
+            cluster=cluster,
+            object=move.ref,
+            suspend=word == "pause",
+            needs=tuple(dict.fromkeys(needs)),
+            reason=f"{word}s {move.ref} in {cluster}",
+        )
+
+    resumes = [step(name, "resume", (*ids(_preparing(part.steps, name)), *steady)) for name in move.resumes]
+    pauses = [step(name, "pause", (*ids(_emptying(part.steps, name)), *ids(resumes))) for name in move.pauses]
+    told = [f"resumed in {some(move.resumes)}"] * bool(resumes) + [f"paused in {some(move.pauses)}"] * bool(
+        pauses
+    )
+    plan = replace(part.plan, notes=(*part.plan.notes, f"{move.ref} is {', and then '.join(told)}"))
+    return replace(part, plan=plan, steps=(*part.steps, *resumes, *pauses))
+
+
+def _preparing(steps: Sequence[Step], cluster: ClusterName) -> Iterator[Step]:
+    """The steps that bring the application's objects and replicas to a cluster."""
+    for one in steps:
+        grows = isinstance(one, ScaleStep) and one.after > one.before
+        if isinstance(one, ObjectStep | WaitObjectStep | ScaleStep) and one.cluster == cluster:
+            yield from [one] * (grows or not isinstance(one, ScaleStep))
+
+
+def _emptying(steps: Sequence[Step], cluster: ClusterName) -> list[Step]:
+    """The steps that take a cluster's replicas away. Without any, all steps: an idle workload must wake up while clients still come."""
+    own = (one for one in steps if isinstance(one, ScaleStep) and one.cluster == cluster)
+    released: list[Step] = [one for one in own if one.phase is Phase.RELEASE]
+    return released or [one for one in steps if not isinstance(one, ProveGoneStep | CronJobStep)]

@@ -1,0 +1,51 @@
+"""Finds the clusters that serve an application once a plan is carried out, as opposed to its standbys."""
+
+from collections.abc import Callable, Sequence
+
+from failover.model.ids import ClusterName
+from failover.model.objects import Release
+from failover.model.plan import ApplicationPlan
+from failover.model.policy import Application, WorkloadRef
+from failover.planner.fleet_view import FleetView
+from failover.planner.objects.drained import drained_without
+
+
+def replicas_after(fleet: FleetView, part: ApplicationPlan) -> Callable[[ClusterName, WorkloadRef], int]:
+    after = {(row.cluster, row.workload): row.after for row in part.placements}
+
+    def replicas(cluster: ClusterName, ref: WorkloadRef) -> int:
+        state = fleet.state(cluster, ref)
+        return after.get((cluster, ref), state.wanted if state is not None else 0)
+
+    return replicas
+
+
+def is_open(fleet: FleetView, application: Application, part: ApplicationPlan, cluster: ClusterName) -> bool:
+    """Whether the cluster is neither lost nor drained afterwards."""
+    if cluster in fleet.sources:
+        return fleet.returns
+    grows = any(row.cluster == cluster and row.after > row.before for row in part.placements)
+    away = (cluster, application.name) in fleet.snapshot.away or cluster in drained_without(
+        fleet, application
+    )
+    return (grows or not away) and not fleet.kind(cluster).no_longer_serves
+
+
+def serving_clusters(
+    fleet: FleetView,
+    application: Application,
+    release: Release,
+    part: ApplicationPlan,
+    refs: Sequence[WorkloadRef],
+) -> list[ClusterName]:
+    """The clusters of the first group that runs any of `refs` afterwards, in order of preference. Later ones are standbys."""
+    replicas = replicas_after(fleet, part)
+    placed = (*application.placement, *(rule for one in application.workloads for rule in one.placement))
+    rules = {rule.cluster: rule for rule in reversed(placed)}
+    held = [name for name in dict.fromkeys(rule.cluster for rule in placed) if name in release.clusters]
+    running = [name for name in held if any(replicas(name, ref) for ref in refs)]
+    found = sorted(
+        (name for name in running or held if is_open(fleet, application, part, name)),
+        key=lambda name: (rules[name].group, -rules[name].weight),
+    )
+    return [name for name in found if rules[name].group == rules[found[0]].group]

@@ -1,0 +1,277 @@
+"""Plans the repair of a DNS zone, and the adoption of existing names.
+
+A repair gives each name its intended content. Of clusters whose state is unknown, those stay that the last run wrote, at any
+provider, or that another provider holds. Automation repairs only names that differ from these.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from failover.model.dns_names import absolute_name
+from failover.model.ids import ClusterName, ZoneName
+from failover.model.owned_names import not_adopted
+from failover.model.plan import ApplicationPlan, Plan, RunKind
+from failover.model.policy import Application, OnShortage, Workload, WorkloadRef
+from failover.model.records import RecordChange, RecordSet
+from failover.model.steps import ChangeRecordsStep
+from failover.model.zones import DNSName
+from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.service import service
+from failover.planner.fleet_view import FleetView
+from failover.planner.intended.members import intended_set, switched_off_again
+from failover.planner.intended.names import Duties, Duty, duties_of, intended_values
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.records.record_changes import (
+    current_set,
+    is_ours,
+    record_set,
+    switches,
+    unwritable,
+    values_of,
+    with_policy_ttl,
+    zone_unreadable,
+)
+from failover.planner.records.switching import cluster_values, standby_clusters, with_weights, without
+from failover.planner.steps.assumptions import assumptions_of
+from failover.planner.steps.builder import Builder
+from failover.planner.together.groups import runs_in_each
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Part:
+    plan: ApplicationPlan
+    steps: tuple[ChangeRecordsStep, ...] = ()
+
+
+def plan_names(fleet: FleetView) -> Plan:
+    """Plans the repair or adoption of the zone that the request's domain names."""
+    zone, request = ZoneName(fleet.request.domain.name), fleet.request
+    asked = set(request.applications)
+    parts = [
+        _part(fleet, application, zone)
+        for application in fleet.policy.applications
+        if (not asked or application.name in asked) and any(name.zone == zone for name in application.dns)
+    ]
+    steps = tuple(step for part in parts for step in part.steps)
+    sources = _leaving(fleet, steps) if request.run_kind is RunKind.REPAIR else ()
+    verdicts = tuple((cluster, fleet.kind(cluster)) for cluster in sources)
+    acting = [part for part in parts if part.steps]
+    count = sum(len(part.plan.records) for part in acting)
+    return Plan(
+        run_kind=request.run_kind,
+        domain=request.domain,
+        sources=sources,
+        policy_generation=fleet.policy.generation,
+        verdicts=verdicts,
+        applications=tuple(part.plan for part in parts),
+        steps=steps,
+        reasons=(f"{request.run_kind} of zone {zone}: {count} record sets of {len(acting)} applications",),
+        assumptions=assumptions_of(fleet.policy.generation, verdicts, steps, frozenset(sources)),
+        overrides=tuple(sorted(set(request.overrides))),
+    )
+
+
+def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
+    part = ApplicationPlan(application=application.name, mode=application.mode)
+    state = fleet.zones.get(zone)
+    if state is None:
+        return _Part(plan=replace(part, left_out=zone_unreadable(application.name, zone)))
+    names = [name for name in application.dns if name.zone == zone]
+    fence = state.fence(application.name)
+    if fleet.request.run_kind is RunKind.ADOPTION:
+        again = fence is None or fleet.policy.zone(zone).prepare
+        held = [
+            found
+            for name in names
+            if (found := current_set(fleet, name)) is not None
+            and not (name.steered or found.unwritable)
+            and (again or not is_ours(fleet, application.name, name))
+        ]
+        unadopted = tuple(filter(None, (_why_not_adopted(fleet, application, name) for name in names)))
+        if not held and unadopted:
+            refused = [one for name in names if (one := unwritable(fleet, application.name, name))]
+            return _Part(plan=replace(part, notes=unadopted, left_out=refused[0] if refused else None))
+        if fence is not None and not held:
+            return _Part(
+                plan=replace(part, notes=(f"its names in zone {zone} are adopted already: {fence.text}",))
+            )
+        changes = tuple(RecordChange(before=item, after=item) for item in held)
+        return _steps(fleet, part, zone, changes, "adopts existing names unchanged", unadopted)
+    changes, notes = _repairs(
+        fleet, application, [name for name in names if is_ours(fleet, application.name, name)]
+    )
+    strange = [
+        name.label
+        for name in names
+        if not is_ours(fleet, application.name, name) and _repairs(fleet, application, [name])[0]
+    ]
+    if strange:
+        refusal = not_adopted(application.name, zone, strange)
+        if not changes:
+            return _Part(plan=replace(part, left_out=refusal))
+        notes = [*notes, refusal.sentence]
+    return _steps(fleet, part, zone, changes, "restores the intended content", tuple(notes))
+
+
+def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) -> str:
+    refusal = unwritable(fleet, application.name, name)
+    if refusal is not None:
+        return refusal.sentence
+    return f"{name.label} is steered: it stays its owner's, and needs no adoption" if name.steered else ""
+
+
+def _repairs(
+    fleet: FleetView, application: Application, names: Sequence[DNSName]
+) -> tuple[tuple[RecordChange, ...], list[str]]:
+    changes, notes = [], []
+    for name in names:
+        held, wanted = current_set(fleet, name), _decided(fleet, name)
+        if refusal := unwritable(fleet, application.name, name):
+            notes.append(refusal.sentence)
+            continue
+        if held is not None and switches(name, held):
+            wanted = _switched(fleet, application, name, held, wanted)
+        elif fleet.request.members_only:
+            continue
+        elif fleet.request.by_person or (wanted is not None and not wanted.same_data(held)):
+            wanted = _as_intended(fleet, application, name, wanted)
+        if wanted is None:
+            notes.append(
+                f"{name.label}: no run wrote it, no other provider has it and no cluster is known to serve it, so its wanted content is unknown"
+            )
+        elif not wanted.same_data(held):
+            changes.append(RecordChange(before=held, after=wanted))
+    return tuple(changes), notes
+
+
+def _switched(
+    fleet: FleetView, application: Application, name: DNSName, held: RecordSet, written: RecordSet | None
+) -> RecordSet:
+    """The owner's weights stay. Values of a name with `weights: true` that somebody added or deleted are put right."""
+    duties, after = duties_of(fleet, application), held
+    if not (name.steered or fleet.request.members_only or written is None or not written.weights):
+        for value in set(written.values) - set(held.values):
+            after = with_weights(after, {value: written.weight_of(value)}, written.resting_weight(value))
+        after = without(after, set(cluster_values(fleet, held)) - set(written.values))
+    off = switched_off_again(fleet, application, after, duties)
+    if fleet.request.by_person:
+        after = intended_set(fleet, application, name, off, duties)
+    elif _may_switch_off(fleet, application, name.zone, after, off, duties):
+        after = off
+    return after if fleet.request.members_only else with_policy_ttl(name, after)
+
+
+def _may_switch_off(
+    fleet: FleetView,
+    application: Application,
+    zone: ZoneName,
+    held: RecordSet,
+    after: RecordSet,
+    duties: Duties,
+) -> bool:
+    """Whether the clusters that stay have the floor ready (I9), and each has enough replicas for the clients that it gains.
+
+    Clients that fail anyway wait for the floor only under `hold`.
+    """
+    own = cluster_values(fleet, held)
+    staying = {cluster for value in after.answered for cluster in own.get(value, ())}
+    leaving = {cluster for value in held.answered for cluster in own.get(value, ())} - staying
+    failing = all(duties.get(one, Duty.EITHER).leaves for one in leaving)
+    if not leaving or (failing and application.on_shortage is not OnShortage.HOLD):
+        return True
+    idle = standby_clusters(fleet, application) - staying
+
+    def is_ready(ref: WorkloadRef, demand: int) -> bool:
+        states = {one: state for one in (*staying, *idle) if (state := fleet.state(one, ref)) is not None}
+        ready = sum(state.ready for one, state in states.items() if one in staying and fleet.credited(one))
+        unused = sum(state.wanted for one, state in states.items() if one in idle)
+        return keeps_floor(ready=ready, demand=demand - unused, floor=application.floor)
+
+    def overloads(workload: Workload) -> bool:
+        clients, need = clients_in(fleet, application), need_of(fleet, application, workload)
+        states = {one: fleet.state(one, workload.ref) for one in (*staying, *leaving) if fleet.credited(one)}
+        ready = {one: state.ready for one, state in states.items() if state is not None}
+        if not all(ready.get(one) for one in leaving):
+            return False
+        changed = clients.after([(zone, RecordChange(before=held, after=after))])
+        before = service(clients, need, ready, floor=application.floor)
+        return not ready.keys().isdisjoint(
+            service(changed, need, ready, floor=application.floor).starved(before)
+        )
+
+    return all(
+        is_ready(one.ref, demand.replicas) and not overloads(one)
+        for one in application.workloads
+        if not is_single_writer(fleet, one) and not runs_in_each(fleet, one)
+        if (demand := fleet.demands.get((application.name, one.ref))) is not None
+    )
+
+
+def _as_intended(
+    fleet: FleetView, application: Application, name: DNSName, written: RecordSet | None
+) -> RecordSet | None:
+    """The intended content, starting from the written one."""
+    key = (name.zone, absolute_name(name.name), name.record_type.value)
+    as_written = replace(fleet, record_sets={} if written is None else {key: written})
+    if written is not None and switches(name, written):
+        return intended_set(as_written, application, name, written, duties_of(fleet, application))
+    values = intended_values(as_written, name, duties_of(fleet, application))
+    return written if values == values_of(name, written) else record_set(name, values)
+
+
+def _decided(fleet: FleetView, name: DNSName) -> RecordSet | None:
+    """The content that was written last, with the policy's TTL; None if neither a run nor another provider tells."""
+    key = (absolute_name(name.name), name.record_type.value)
+    written = next((item for item in fleet.snapshot.written if item.key == key), None)
+    if written is None:
+        written = next(
+            (
+                item
+                for (zone, *other), item in sorted(fleet.record_sets.items())
+                if tuple(other) == key
+                and zone != name.zone
+                and fleet.policy.zone(zone).apex == _apex(fleet, name)
+            ),
+            None,
+        )
+    if written is None:
+        held = current_set(fleet, name)
+        return replace(held, ttl=name.ttl) if held is not None else None
+    return replace(written, ttl=name.ttl)
+
+
+def _apex(fleet: FleetView, name: DNSName) -> str:
+    return fleet.policy.zone(name.zone).apex
+
+
+def _steps(
+    fleet: FleetView,
+    part: ApplicationPlan,
+    zone: ZoneName,
+    changes: tuple[RecordChange, ...],
+    reason: str,
+    notes: tuple[str, ...],
+) -> _Part:
+    part = replace(part, records=changes, record_zones=(zone,) * len(changes), notes=notes)
+    if not changes:
+        return _Part(plan=part)
+    build = Builder(application=part.application)
+    adopt = fleet.request.run_kind is RunKind.ADOPTION
+    steps = build.change_records_in_parts(fleet, zone, changes, reason=reason, adopt=adopt)
+    return _Part(plan=part, steps=steps)
+
+
+def _leaving(fleet: FleetView, steps: Sequence[ChangeRecordsStep]) -> tuple[ClusterName, ...]:
+    """Clusters that the repair takes out of record sets, as earlier runs did. They are the plan's sources."""
+    found: set[ClusterName] = set()
+    for step in steps:
+        for change in step.changes:
+            if change.before is None:
+                continue
+            kind = change.after.record_type
+            gone = set(change.before.answered) - set(change.after.answered)
+            gone -= {value for value in gone if change.before.is_standby(value)}
+            for value in gone:
+                found.update(fleet.owners.get((kind, value), ()))
+    return tuple(sorted(found))

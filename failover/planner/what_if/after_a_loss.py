@@ -1,0 +1,114 @@
+"""Works out, for `survivability`, each cluster's share of the clients after a loss, the uncounted scheduling rules, and notes on providers."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from fractions import Fraction
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.policy import Application, Workload
+from failover.planner.clients.needs import clients_in
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.records.record_changes import plan_traffic
+
+ClientShares = Mapping[ApplicationName, Mapping[ClusterName, int]]
+"""The percent of each application's clients that each cluster gets."""
+
+
+def client_shares(fleet: FleetView, lost: frozenset[ClusterName]) -> ClientShares:
+    """Of the applications that have clients in the lost clusters, and whose DNS names tell where all of them go."""
+    found = {}
+    for application in (one for one in fleet.policy.applications if not lost.isdisjoint(one.clusters)):
+        clients = clients_in(fleet, application)
+        replicas = {name: _replicas(fleet, application, name) for name in application.clusters}
+        if not clients.known or lost.isdisjoint(before := clients.shares(replicas)):
+            continue
+        shares = {name: share for name, share in before.items() if name not in lost}
+        shares = shares or _of_standbys(fleet, application, lost)
+        if whole := sum(shares.values()):
+            found[application.name] = {name: round(100 * one / whole) for name, one in sorted(shares.items())}
+    return found
+
+
+def _replicas(fleet: FleetView, application: Application, cluster: ClusterName) -> int:
+    return sum(
+        state.wanted for ref in application.workloads_at(cluster) if (state := fleet.state(cluster, ref))
+    )
+
+
+def _of_standbys(
+    fleet: FleetView, application: Application, lost: frozenset[ClusterName]
+) -> dict[ClusterName, Fraction]:
+    """No cluster with clients is left, so the next group of the placement takes them."""
+    rules = [rule for one in application.workloads for rule in one.placement]
+    rules = [
+        rule for rule in rules if rule.cluster not in lost and rule.weight and fleet.carries(rule.cluster)
+    ]
+    first = min((rule.group for rule in rules), default=0)
+    taking = frozenset(rule.cluster for rule in rules if rule.group == first)
+    request = replace(fleet.request, sources=tuple(sorted(lost)), assume_down=tuple(sorted(lost)))
+    without = replace(fleet, request=request, sources=lost, overrides_used=set())
+    changes = plan_traffic(without, application, taking, taking.__contains__, bool).changes
+    shares = clients_in(fleet, application).after(changes).shares({})
+    return {name: share for name, share in shares.items() if name not in lost}
+
+
+Doubts = list[tuple[frozenset[ClusterName], ClusterName, str]]
+"""The clusters that run a workload, one that could take its replicas, and why they may not start there."""
+
+
+def uncounted_rules(fleet: FleetView) -> Doubts:
+    """Only a person moves a single writer, so its volumes leave no doubt about automation."""
+    found: Doubts = []
+    for workload in (one for application in fleet.policy.applications for one in application.workloads):
+        states = {
+            rule.cluster: one
+            for rule in workload.placement
+            if (one := fleet.state(rule.cluster, workload.ref))
+        }
+        if not any(one.uncounted or one.admission_adds_rules or one.single_writer for one in states.values()):
+            continue
+        running = frozenset(name for name, state in states.items() if state.wanted)
+        for name in states if not is_single_writer(fleet, workload) else ():
+            found += ((running, name, why) for why in _of_workload(fleet, workload, name, states))
+    return found
+
+
+def _of_workload(
+    fleet: FleetView, workload: Workload, cluster: ClusterName, states: Mapping[ClusterName, WorkloadState]
+) -> Iterator[str]:
+    state, seen = states[cluster], fleet.inventories.get(cluster)
+    if state.uncounted:
+        yield f"{workload.ref} has a required {state.uncounted}, which is not counted"
+    if (
+        state.single_writer
+        and (state.claims or state.claim_templates)
+        and seen is not None
+        and seen.zones > 1
+    ):
+        yield f"the volumes of {workload.ref} may tie its pods to one of the {seen.zones} zones of {cluster}"
+    if not state.pods and (
+        others := sorted(name for name, one in states.items() if one.admission_adds_rules)
+    ):
+        yield f"admission adds scheduling rules to the pods of {workload.ref} in {others[0]}, and {cluster} has no pod that shows its own"
+
+
+def doubts_for(doubts: Doubts, lost: frozenset[ClusterName]) -> tuple[str, ...]:
+    """The reasons why the replicas of the lost clusters may not start in the others."""
+    return tuple(
+        dict.fromkeys(why for running, target, why in doubts if target not in lost and running & lost)
+    )
+
+
+def provider_notes(fleet: FleetView) -> Iterator[str]:
+    """Says what the loss of an API's only region means, whether or not a cluster lies there."""
+    used = {name.zone for one in fleet.policy.applications for name in one.dns}
+    for zone in (
+        one for one in fleet.policy.zones if one.provider == "global-accelerator" and one.name in used
+    ):
+        yield (
+            f"zone {zone.name}: Global Accelerator's API is in us-west-2 alone. If that region is lost, failover still replaces "
+            "replicas, but can change no dial. The accelerator's own health checks then move new connections, also to "
+            "a region whose dial is 0; clients of a cluster that passes those checks stay there"
+        )

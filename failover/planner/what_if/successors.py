@@ -1,0 +1,69 @@
+"""Whether a controller could act after a loss that takes the acting one along."""
+
+from collections.abc import Collection, Iterator, Sequence
+
+from failover.model.fitness import CLUSTER, ZONE, LivingController, zone_gaps
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, Policy
+from failover.model.text import some
+from failover.planner.what_if.unmoved_names import UnmovedName
+
+
+def left_undone(
+    policy: Policy, controllers: Sequence[LivingController], lost: Collection[ClusterName]
+) -> Iterator[UnmovedName]:
+    """For each application of the lost clusters, why the next leader would not move it, or might not.
+
+    Nothing for a fleet with one controller, or if the acting one outlasts the loss.
+    """
+    left = {entry.region for entry in policy.fleet.clusters if entry.name not in lost}
+    gone = set(policy.fleet.regions()) - left
+    leader = next((one for one in controllers if one.acting), None)
+    if (
+        leader is None
+        or leader.region not in gone
+        or sum(one.controller for one in policy.fleet.vantages) < 2
+    ):
+        return
+    heirs = _heirs([one for one in controllers if one.region not in gone and not one.barred])
+    begins = f"controller {leader.name} would be lost with {leader.region}, and "
+    for application in (one for one in policy.applications if any(name in lost for name in one.clusters)):
+        found = [why for heir in heirs if (why := _hindrance(heir, leader, application, lost))]
+        if found or not heirs:
+            yield UnmovedName(
+                application=application.name,
+                sentence=begins + ("; ".join(why for why, _ in found) or "no other controller could lead"),
+                certain=len(found) == len(heirs) and all(certain for _, certain in found),
+            )
+
+
+def _heirs(standbys: Sequence[LivingController]) -> list[LivingController]:
+    """Those that may end up leading: the others yield to one that reaches more zones."""
+    return [
+        one
+        for one in standbys
+        if not any(other.checked and zone_gaps(other.lacks) < zone_gaps(one.lacks) for other in standbys)
+    ]
+
+
+def _hindrance(
+    heir: LivingController, leader: LivingController, application: Application, lost: Collection[ClusterName]
+) -> tuple[str, bool] | None:
+    """A sentence, and whether the application would certainly not be moved by this controller.
+
+    What the leader lacks as well is no matter of the succession: the planner counts it for every loss.
+    """
+    own = {one.target for one in heir.lacks if one not in leader.lacks} - {
+        one.target for one in leader.lacks if one.plain
+    }
+    providers: dict[tuple[str, str], set[str]] = {}
+    for name in application.dns:
+        if any(cluster in lost for cluster in name.clusters):
+            providers.setdefault((name.name, name.record_type), set()).add(name.zone)
+    for zones in providers.values():
+        if all((ZONE, zone) in own for zone in zones):
+            return f"controller {heir.name} cannot use zone {some(sorted(zones))}", True
+    targets = [name for name in application.clusters if name not in lost]
+    if unusable := [name for name in targets if (CLUSTER, name) in own]:
+        return f"controller {heir.name} cannot use cluster {some(unusable)}", unusable == targets
+    return None if heir.checked else (f"controller {heir.name} has not shown yet that it could act", False)

@@ -1,0 +1,446 @@
+"""Simulates the loss of every failure domain, or pair of them, and reports what the fleet could not replace.
+
+`survivability(snapshot, policy) -> Survivability`. Assumes nothing but the loss: capacity, placements and rules are
+those of the snapshot, and a cluster that is unknown or no eligible target takes nothing. A cluster where an
+application fails its check cannot serve that application.
+
+Only losses that automation can repair alone count as survived: an application with a lost single writer waits for a
+person, and a loss that too few vantages would see starts no run. A domain with a cluster without a recent inventory may
+run more than is known, so its loss never counts as survived.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from itertools import combinations
+
+from failover.model.fitness import LivingController
+from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
+from failover.model.plan import RunKind
+from failover.model.plan_request import PlanRequest
+from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
+from failover.model.snapshot import Snapshot, cordoned_vantages
+from failover.planner.databases.surviving import LostWriter, lost_writers
+from failover.planner.fleet_view import FleetView, view_fleet
+from failover.planner.intended.missing_workloads import doubts_after_loss
+from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
+from failover.planner.placement.adapter import held_there
+from failover.planner.placement.eligibility import last_resorts, target_refusals
+from failover.planner.placement.engine import problem as joint
+from failover.planner.placement.free_room import free_room
+from failover.planner.records.record_changes import clusters_behind
+from failover.planner.together.surveying import Surveyed, survey
+from failover.planner.what_if.after_a_loss import (
+    ClientShares,
+    client_shares,
+    doubts_for,
+    provider_notes,
+    uncounted_rules,
+)
+from failover.planner.what_if.successors import left_undone
+from failover.planner.what_if.unmoved_names import UnmovedName, unmoved_names
+from failover.planner.what_if.witnesses import (
+    BlindVantages,
+    Witnesses,
+    blind_vantages,
+    loss_is_seen,
+    witnesses_by_region,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Short:
+    """A workload that would end with `missing` replicas less than it has."""
+
+    application: ApplicationName
+    workload: WorkloadRef
+    missing: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LossOutcome:
+    """Result of losing one domain, or a pair.
+
+    `lost`, `replaced`, `waiting`, `unplaced`, `shed`: replicas. `waiting`: single writers for which there is room,
+    and which only a person moves. `tightest`: the resource with the least headroom
+    afterwards; `headroom_percent`: of it. `short`: workloads that end with fewer replicas. `waits`: applications that
+    wait for a person. `unseen`: lost clusters without a recent inventory, which may run more than is counted.
+    `broken`: applications whose `survives` promise fails; `unshown`: those whose promise cannot be checked because of
+    `unseen`. `witnessed`: enough vantages would see this loss.
+    """
+
+    domains: tuple[Domain, ...]
+    lost: int
+    replaced: int
+    unplaced: int
+    shed: int
+    tightest: str
+    headroom_percent: float
+    waiting: int = 0
+    short: tuple[Short, ...] = ()
+    waits: tuple[ApplicationName, ...] = ()
+    unseen: tuple[ClusterName, ...] = ()
+    broken: tuple[ApplicationName, ...] = ()
+    unshown: tuple[ApplicationName, ...] = ()
+    witnessed: bool = True
+    capacity_lost: int = 0
+    """Replicas of workloads that run in each cluster; they are not replaced, and not among `lost`."""
+    need_new_nodes: tuple[ApplicationName, ...] = ()
+    """Applications whose survival relies on nodes that clusters add."""
+    names: tuple[UnmovedName, ...] = ()
+    """DNS names that would keep clients at the lost clusters, or might, and what the next leader could not move."""
+    databases: tuple[LostWriter, ...] = ()
+    uncertain: tuple[str, ...] = ()
+    """Why replicas that were counted as placed may find no node."""
+    clients: ClientShares = field(default_factory=dict)
+    """Only if asked for."""
+    broken_by_checks: tuple[ApplicationName, ...] = ()
+    """Those of `broken` whose promise would hold if every check passed."""
+
+    @property
+    def survives(self) -> bool | None:
+        """Everything is placed again without a person's help and without shedding; None if unknown."""
+        if self.unplaced or self.shed or self.waiting or not self.witnessed:
+            return False
+        if any(one.certain for one in self.names) or not all(one.automatic for one in self.databases):
+            return False
+        return None if self.unseen or self.names else True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Idle:
+    """A workload that has no replica in any cluster. `promised`: its application promises to survive a loss."""
+
+    application: ApplicationName
+    workload: WorkloadRef
+    promised: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Survivability:
+    """All outcomes, widest domains first. `unknown`: why some clusters count for nothing. `witnesses`: of each region's loss.
+    `idle`: workloads that lose nothing because they run nowhere.
+    """
+
+    outcomes: tuple[LossOutcome, ...]
+    unknown: tuple[str, ...] = ()
+    witnesses: tuple[Witnesses, ...] = ()
+    idle: tuple[Idle, ...] = ()
+    notes: tuple[str, ...] = ()
+
+    @property
+    def broken(self) -> tuple[tuple[ApplicationName, Domain], ...]:
+        """Every `survives` promise that fails, with the domain whose loss breaks it."""
+        return tuple((name, item.domains[0]) for item in self.outcomes for name in item.broken)
+
+    @property
+    def broken_by_checks(self) -> frozenset[tuple[ApplicationName, Domain]]:
+        """Those of `broken` that would hold if every check passed."""
+        return frozenset((name, item.domains[0]) for item in self.outcomes for name in item.broken_by_checks)
+
+    @property
+    def unshown(self) -> tuple[tuple[ApplicationName, Domain], ...]:
+        """Every `survives` promise that cannot be checked, with the domain concerned."""
+        return tuple((name, item.domains[0]) for item in self.outcomes for name in item.unshown)
+
+
+def survivability(
+    snapshot: Snapshot,
+    policy: Policy,
+    domains: Sequence[Domain] = (),
+    *,
+    pairs: bool = False,
+    clients: bool = False,
+    controllers: Sequence[LivingController] = (),
+) -> Survivability:
+    """Simulate the loss of each of these domains, by default all. `pairs`: also of every two domains of one kind.
+
+    `controllers`: the loss of the acting one's region is survived only if its successor could act.
+    `clients`: also work out each cluster's share of the clients afterwards.
+    """
+    nothing = PlanRequest(
+        run_kind=RunKind.EVACUATION,
+        domain=Domain(kind=DomainKind.FLEET, name=policy.fleet.name),
+        sources=(),
+        by_person=True,
+    )
+    fleet = view_fleet(snapshot, policy, nothing)
+    asked: list[tuple[Domain, ...]] = [(domain,) for domain in (domains or tuple(policy.fleet.domains()))]
+    if pairs:
+        asked += [two for two in combinations([item[0] for item in asked], 2) if two[0].kind is two[1].kind]
+    causes = {
+        (application.name, name): cause
+        for application in policy.applications
+        for name, cause in last_resorts(fleet, application).items()
+        if fleet.carries(name)
+    }
+    found = _survivability(replace(fleet, unable=frozenset(causes)), asked, controllers)
+    found = _with_details(fleet, found, clients=clients)
+    if not causes:
+        return found
+    passing = _survivability(fleet, asked, controllers) if found.broken else found
+    return replace(
+        found,
+        outcomes=tuple(
+            replace(one, broken_by_checks=tuple(name for name in one.broken if name not in other.broken))
+            for one, other in zip(found.outcomes, passing.outcomes, strict=True)
+        ),
+        unknown=(
+            *found.unknown,
+            *(f"{cluster} cannot serve {name}: {cause}" for (name, cluster), cause in causes.items()),
+        ),
+    )
+
+
+def _with_details(fleet: FleetView, found: Survivability, *, clients: bool) -> Survivability:
+    doubts, shares = uncounted_rules(fleet), cache(partial(client_shares, fleet))
+
+    def detailed(one: LossOutcome) -> LossOutcome:
+        lost = frozenset(
+            entry.name for domain in one.domains for entry in fleet.policy.fleet.clusters_in(domain)
+        )
+        return replace(one, uncertain=doubts_for(doubts, lost), clients=shares(lost) if clients else {})
+
+    outcomes = tuple(map(detailed, found.outcomes)) if doubts or clients else found.outcomes
+    return replace(found, outcomes=outcomes, notes=tuple(provider_notes(fleet)))
+
+
+def _survivability(
+    fleet: FleetView, asked: Sequence[tuple[Domain, ...]], controllers: Sequence[LivingController]
+) -> Survivability:
+    snapshot, policy = fleet.snapshot, fleet.policy
+    targets = target_refusals(fleet)
+    blind = blind_vantages(
+        policy.fleet, snapshot.judgement, cordoned_vantages(snapshot.cordons), snapshot.now
+    )
+    witnesses = witnesses_by_region(policy.fleet, blind)
+    cases = {case.key: case for case in _cases(fleet, targets)}
+    unknown = tuple(f"{refusal.sentence}" for refusal in targets.values() if refusal is not None)
+    if not cases:
+        outcomes = [_with_names(fleet, _nothing_runs(item), controllers) for item in asked]
+        return Survivability(outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses)
+    free, losses = free_room(fleet, ()), [_loss(item, policy) for item in asked]
+    found = survey(fleet, cases, free, targets, losses)
+    outcomes = [
+        _with_names(fleet, _outcome(fleet, item, one, cases, blind), controllers)
+        for item, one in zip(asked, found, strict=True)
+    ]
+    if any(entry.assumed_free for entry in policy.fleet.clusters):
+        with free.existing_nodes_only():
+            without = survey(fleet, cases, free, targets, losses)
+        outcomes = [
+            _with_new_nodes(outcome, {*one.on_new_nodes, *dict(other.survival.victims)}, cases)
+            for outcome, one, other in zip(outcomes, found, without, strict=True)
+        ]
+    return Survivability(
+        outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses, idle=tuple(_idle(fleet))
+    )
+
+
+def _with_names(
+    fleet: FleetView, outcome: LossOutcome, controllers: Sequence[LivingController]
+) -> LossOutcome:
+    """The outcome with the names that might not be moved, the databases that lose their writer, and the promises that these break or put in doubt."""
+    lost = {entry.name for domain in outcome.domains for entry in fleet.policy.fleet.clusters_in(domain)}
+    whole = any(domain.kind in (DomainKind.PROVIDER, DomainKind.REGION) for domain in outcome.domains)
+    names = (*unmoved_names(fleet, lost, whole_region=whole), *left_undone(fleet.policy, controllers, lost))
+    names += (*_unsized(fleet, lost), *doubts_after_loss(fleet, lost), *_sent_to_unable(fleet, lost))
+    databases = tuple(lost_writers(fleet, lost))
+    if not names and not databases:
+        return outcome
+    promised = [one.name for one in fleet.policy.applications if promises(one, outcome.domains)]
+    broken = {*outcome.broken, *(one.application for one in names if one.certain)}
+    broken |= {name for one in databases if not one.automatic for name in one.applications}
+    unshown = {*outcome.unshown, *(one.application for one in names)} - broken
+    return replace(
+        outcome,
+        names=names,
+        databases=databases,
+        broken=tuple(name for name in promised if name in broken),
+        unshown=tuple(name for name in promised if name in unshown),
+    )
+
+
+def _sent_to_unable(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
+    """DNS names whose clients would go from the lost clusters to one that cannot serve the application.
+
+    That happens if such a cluster is in the name already, or if the name has no other cluster left.
+    """
+    concerned = {name for name, _ in fleet.unable}
+    for application in (one for one in fleet.policy.applications if one.name in concerned):
+        causes = last_resorts(fleet, application)
+        for name in (one for one in application.dns if one.zone in fleet.zones):
+            published = clusters_behind(fleet, name)
+            left = [one for one in name.clusters if one not in lost and fleet.carries(one)]
+            unable = [one for one in left if (application.name, one) in fleet.unable]
+            for cluster in unable if published.intersection(lost) else ():
+                if cluster in published or unable == left:
+                    sentence = f"clients of {application.name} would go to {cluster}, which cannot serve them: {causes[cluster]}"
+                    yield UnmovedName(application=application.name, sentence=sentence, certain=True)
+
+
+def _unsized(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
+    """Workloads with replicas there of which nothing tells how much room they need."""
+    for application in fleet.policy.applications:
+        for one in (
+            one for one in application.workloads if one.requests is None and one.ref.api.group != "apps"
+        ):
+            states = {
+                rule.cluster: state for rule in one.placement if (state := fleet.state(rule.cluster, one.ref))
+            }
+            others = [state for name, state in states.items() if name not in lost]
+            if any(states[name].wanted for name in states.keys() & lost) and not all(
+                state.sized for state in others
+            ):
+                sentence = f"it is unknown how much room {one.ref} needs: give it `requests` in the policy"
+                yield UnmovedName(application=application.name, sentence=sentence, certain=False)
+
+
+def _with_new_nodes(
+    outcome: LossOutcome, relying: Iterable[str], cases: Mapping[str, PlacementRequest]
+) -> LossOutcome:
+    """Names the applications that survive with workloads `relying` on the nodes that clusters create."""
+    short = {cases[key].application.name for key in relying} - {one.application for one in outcome.short}
+    return replace(outcome, need_new_nodes=tuple(sorted(short)))
+
+
+def _idle(fleet: FleetView) -> Iterable[Idle]:
+    """Workloads that no cluster runs, as far as every cluster of their placement was read."""
+    for application in fleet.policy.applications:
+        for workload in application.workloads:
+            clusters = [rule.cluster for rule in workload.placement]
+            states = [fleet.state(cluster, workload.ref) for cluster in clusters]
+            if all(map(fleet.fresh, clusters)) and not any(state and state.wanted for state in states):
+                yield Idle(
+                    application=application.name,
+                    workload=workload.ref,
+                    promised=application.survives is not None,
+                )
+
+
+def _cases(fleet: FleetView, targets: Eligibility) -> Iterable[PlacementRequest]:
+    for application in fleet.policy.applications:
+        for workload in application.workloads:
+            yield PlacementRequest(
+                application=application,
+                workload=workload,
+                loss=Loss(replicas=0, demand=0, kept=0, unknown=False),
+                single=is_single_writer(fleet, workload),
+                candidates=candidates(fleet, application, workload, targets, {}),
+            )
+
+
+def _loss(domains: tuple[Domain, ...], policy: Policy) -> joint.SiteGroup:
+    sites: dict[ClusterName, None] = {}
+    for domain in domains:
+        sites |= dict.fromkeys(entry.name for entry in policy.fleet.clusters_in(domain))
+    kind = str(domains[0].kind)
+    return joint.SiteGroup(kind=kind, name="+".join(domain.name for domain in domains), sites=tuple(sites))
+
+
+def _nothing_runs(domains: tuple[Domain, ...]) -> LossOutcome:
+    return LossOutcome(
+        domains=domains, lost=0, replaced=0, unplaced=0, shed=0, tightest="", headroom_percent=100.0
+    )
+
+
+def _outcome(
+    fleet: FleetView,
+    domains: tuple[Domain, ...],
+    surveyed: Surveyed,
+    cases: Mapping[str, PlacementRequest],
+    blind: BlindVantages,
+) -> LossOutcome:
+    found = surveyed.survival
+    sites = frozenset(ClusterName(site) for site in found.domain.sites)
+    short = tuple(
+        Short(application=cases[key].application.name, workload=cases[key].workload.ref, missing=missing)
+        for key, missing in found.victims
+    )
+    waits = _waits(fleet, sites, cases)
+    waiting = _waiting(found, waits, cases)
+    unseen = _unseen(fleet, sites)
+    regions = {entry.region for entry in fleet.policy.fleet.clusters if entry.name in sites}
+    witnessed = loss_is_seen(fleet.policy.fleet, regions, blind)
+    harmed = {item.application for item in short} | waits
+    if not witnessed:
+        harmed |= {one.name for one in fleet.policy.applications if sites.intersection(one.clusters)}
+    promised = [one for one in fleet.policy.applications if promises(one, domains)]
+    return LossOutcome(
+        domains=domains,
+        lost=found.lost,
+        replaced=found.replaced - waiting,
+        unplaced=found.unplaced,
+        shed=found.shed,
+        tightest=found.tightest,
+        headroom_percent=round(100 * found.headroom, 1),
+        waiting=waiting,
+        short=short,
+        waits=tuple(one.name for one in fleet.policy.applications if one.name in waits),
+        unseen=unseen,
+        broken=tuple(one.name for one in promised if one.name in harmed),
+        unshown=tuple(
+            one.name
+            for one in promised
+            if one.name not in harmed and _may_be_harmed(fleet, one, sites, frozenset(unseen))
+        ),
+        witnessed=witnessed,
+        capacity_lost=surveyed.capacity_lost,
+    )
+
+
+def _waits(
+    fleet: FleetView, sites: frozenset[ClusterName], cases: Mapping[str, PlacementRequest]
+) -> frozenset[ApplicationName]:
+    """Applications with a single writer there. A run moves the rest of them and leaves the writer to a person."""
+    return frozenset(
+        case.application.name
+        for case in cases.values()
+        if case.single
+        and any(
+            rule.cluster in sites and held_there(fleet, case, rule.cluster, survey=True)
+            for rule in case.workload.placement
+        )
+    )
+
+
+def _waiting(
+    found: joint.Survival, waits: frozenset[ApplicationName], cases: Mapping[str, PlacementRequest]
+) -> int:
+    """Lost single writers for which there is room."""
+    missing = dict(found.victims)
+    return sum(
+        max(0, lost - missing.get(key, 0))
+        for key, lost in found.losses
+        if cases[key].single and cases[key].application.name in waits
+    )
+
+
+def _unseen(fleet: FleetView, sites: frozenset[ClusterName]) -> tuple[ClusterName, ...]:
+    """Clusters that may run something and have no recent inventory."""
+    named = {cluster for application in fleet.policy.applications for cluster in application.clusters}
+    return tuple(sorted(cluster for cluster in sites & named if not fleet.fresh(cluster)))
+
+
+def _may_be_harmed(
+    fleet: FleetView, application: Application, sites: frozenset[ClusterName], unseen: frozenset[ClusterName]
+) -> bool:
+    """Replicas missing from the inventory could belong to this application, take the room that its lost replicas
+    need, or make it shed replicas.
+    """
+    if not unseen:
+        return False
+    return bool(sites.intersection(application.clusters)) or any(
+        other.tier < application.tier
+        and other.on_shortage is OnShortage.SHED
+        and unseen.intersection(other.clusters)
+        for other in fleet.policy.applications
+    )
+
+
+def promises(application: Application, domains: tuple[Domain, ...]) -> bool:
+    """The application promises to survive this loss: one domain, of the kind in `survives` or a smaller one."""
+    if application.survives is None or len(domains) != 1:
+        return False
+    levels = list(DomainKind)
+    return levels.index(domains[0].kind) >= levels.index(application.survives)
