@@ -319,8 +319,9 @@ class Controller:
             await self._act(now)
         except (StoreError, Conflict) as error:
             self.context.note_store_error(error)
-        self.persistence.save(now)
-        if not self.alone:
+        hurried = self.decider.dns_comes_first
+        self.persistence.save(now, only_urgent=hurried)
+        if not self.alone and not hurried:
             self.conditions.check()
 
     async def _act(self, now: Now) -> None:

@@ -105,7 +105,12 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         return controller.status()
 
     vantage = OwnVantage(
-        ports, observed, context.report_defect, meters=pace.meters_its_loop, chosen=host.vantage
+        ports,
+        observed,
+        context.report_defect,
+        meters=pace.meters_its_loop,
+        chosen=host.vantage,
+        first_readings=lambda: context.observed.first_readings,
     )
     in_force: ActivePolicy = ActivePolicy(context, host.source, vantage, host.open_targets)
     _connect(context, in_force, alone=alone)

@@ -12,6 +12,9 @@ from failover.probes.cadence import ProbeRunner
 from failover.probes.references import SelfCheck
 from failover.supervision import Report, start_task
 
+SMALL_FLEET = 10
+"""With more clusters, probes give way until each was read once: no failover can be planned without the inventories."""
+
 
 class OwnVantage:
     """Probes while the policy names the controller as a vantage. `sink` gets each observation and when it ended.
@@ -27,7 +30,9 @@ class OwnVantage:
         *,
         meters: bool,
         chosen: str,
+        first_readings: Callable[[], int],
     ) -> None:
+        self._first_readings = first_readings
         self._report = report
         self._ports, self._sink, self._meters = ports, sink, meters
         self.name = VantageName("")
@@ -80,6 +85,7 @@ class OwnVantage:
                 jitter=policy.fleet.timing.jitter,
                 meter=self._meters,
                 report=self._report,
+                gives_way=lambda: self._first_readings() > 0 and len(self._ports.clusters) > SMALL_FLEET,
             )
         self._probing.update(definitions, policy.generation)
         self._check_myself(policy, mine)

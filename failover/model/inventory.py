@@ -186,7 +186,7 @@ class WorkloadState:
         state = self
         if self.exists and self.selected is None and before.selected is not None:
             state = replace(self, selected=before.selected, addresses=before.addresses)
-        if self.waiting is not None:
+        if self.waiting is not None or self is before:
             return state
         return replace(
             state,

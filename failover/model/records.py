@@ -204,7 +204,9 @@ class ZoneState:
     read_mono: float = 0.0
 
     def find(self, name: str, record_type: RecordType) -> RecordSet | None:
-        return next((item for item in self.record_sets if item.key == (name, record_type.value)), None)
+        return next(
+            (item for item in self.record_sets if item.name == name and item.record_type == record_type), None
+        )
 
     def fence(self, application: ApplicationName) -> FenceRecord | None:
         return next((fence for fence in self.fences if fence.application == application), None)

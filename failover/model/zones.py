@@ -27,6 +27,9 @@ class ZoneServer:
 BEST_EFFORT, SELFTESTED = "best-effort", "selftested"
 """The values of a zone's `fence`."""
 
+ZONE_CHANGES_PER_S = 1000.0
+"""Each application is one change. Adapters keep to their providers' request limits by themselves."""
+
 ZONE_PATIENCE_S, ZONE_PATIENCE_BESIDE_S = 600.0, 120.0
 """The second where another provider holds the zone as well: it serves meanwhile, and a repair catches this one up."""
 
@@ -72,6 +75,7 @@ class Zone:
     resource_group: str = later("")
     fence: str = later("")
     cluster_endpoints: tuple[tuple[str, str], ...] = later(())
+    changes_per_second: float = later(ZONE_CHANGES_PER_S)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

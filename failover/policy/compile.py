@@ -315,6 +315,7 @@ def _zone(item: Parsed, apexes: Counter[str]) -> Zone:
         endpoint=spec.endpoint,
         requests_per_s=spec.requests_per_second,
         resolvers=tuple(_name_server(one) for one in spec.resolvers),
+        changes_per_second=spec.changes_per_second,
         repair=spec.repair,
         prepare=spec.prepare,
         credentials_expire=spec.credentials_expire,

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Literal
 from pydantic import Field
 
 from failover.model.records import CAPABILITIES
+from failover.model.zones import ZONE_CHANGES_PER_S
 from failover.policy.fields import Address, Document, Duration, HostName, OneLine, Port
 
 if TYPE_CHECKING:
@@ -97,6 +98,12 @@ class ZoneSpec(Document):
         le=10_000,
         description="All but `rfc2136`: requests that the account may send. 0 means 10, and 1 at `cloudflare`. Failovers have 40 % of the burst "
         "to themselves.",
+    )
+    changes_per_second: float = Field(
+        ZONE_CHANGES_PER_S,
+        ge=0.01,
+        le=10_000,
+        description="Changes sent to this zone in a second. A failover sends one for each application. `requestsPerSecond` applies as well.",
     )
     resolvers: list[NameServerDocument] = Field(
         [],

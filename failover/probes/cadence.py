@@ -89,6 +89,7 @@ class ProbeRunner:
     observations.
 
     `meter`: measure the lag of our own event loop. A virtual clock has none.
+    `gives_way`: while it is true, one probe starts at a time, so that TLS handshakes leave CPU for other work of a busy loop.
     """
 
     def __init__(
@@ -103,7 +104,9 @@ class ProbeRunner:
         jitter: float = 0.1,
         meter: bool = True,
         report: Report = to_the_log,
+        gives_way: Callable[[], bool] = bool,
     ) -> None:
+        self._gives_way, self._turn = gives_way, asyncio.Lock()
         self._report = report
         self._vantage = vantage
         self._boot_id = boot_id
@@ -178,6 +181,9 @@ class ProbeRunner:
         rounds = ROUNDS_INFERRED if definition.inferred else ROUNDS_BY_NAME if definition.by_name else 1
         while True:
             await self._clock.sleep(next_at - self._clock.now().mono)
+            if self._gives_way():
+                async with self._turn:
+                    await asyncio.sleep(0)  # an idle loop is back at once
             started = self._clock.now().mono
             result = await _bounded(partial(self._prober.probe, definition), rounds * definition.timeout_s)
             self._emit(definition, digest, self._excused(definition, result, started), started)

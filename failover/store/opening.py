@@ -28,6 +28,8 @@ T = TypeVar("T")
 TAIL_CHECKED = 500
 """Entries at the journal's end whose hash chain is verified at every start. `audit verify` checks all entries."""
 
+ROWS_PER_INSERT = 100
+"""Older builds of SQLite take 999 values in one statement."""
 _RESTORE = "restore a backup or move the file away, check the fleet, then run `failover resume`"
 
 
@@ -172,7 +174,12 @@ def insert_lines(connection: sqlite3.Connection, lines: Sequence[Line]) -> None:
     rows = [
         (one.sequence, one.epoch, one.at, one.run, one.text, one.previous_hash, one.hash) for one in lines
     ]
-    connection.executemany("INSERT INTO journal VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
+    # After each statement this thread waits for the interpreter's lock, up to 5 ms beside a busy event loop. So rows share statements.
+    for start in range(0, len(rows), ROWS_PER_INSERT):
+        chunk = rows[start : start + ROWS_PER_INSERT]
+        placeholders = ", ".join(["(?, ?, ?, ?, ?, ?, ?)"] * len(chunk))
+        values = [value for row in chunk for value in row]
+        connection.execute(f"INSERT INTO journal VALUES {placeholders}", values)  # noqa: S608
 
 
 @contextmanager

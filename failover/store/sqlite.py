@@ -11,9 +11,11 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, TypeVar
 
+from failover.batching import Batcher
 from failover.execution.runs.hash_chain import genesis
 from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreUnavailable
 from failover.model.ids import Epoch
@@ -38,6 +40,9 @@ from failover.store.segments import seal_oldest, sealed_end, select_lines
 T = TypeVar("T")
 BUSY_TIMEOUT_MS = 3000
 ALL = 2**62
+APPENDS_AT_ONCE_MAX = 200
+_Append = tuple[Epoch, datetime, Sequence[tuple[str, Entry]]]
+_Appended = tuple[JournalEntry, ...] | StaleEpoch
 
 
 @dataclass(slots=True, kw_only=True)
@@ -69,6 +74,7 @@ class SQLiteStore:
         self._reader: sqlite3.Connection | None = None
         self._reserve = DiskReserve(path.parent, reserve_bytes)
         self._file: os.stat_result | None = None
+        self._appends = Batcher(self._append_all, size_max=APPENDS_AT_ONCE_MAX, lock=asyncio.Lock())
         self.install_id = ""
 
     @classmethod
@@ -163,15 +169,30 @@ class SQLiteStore:
         Raises StaleEpoch for an epoch that no longer acts. The lease may have expired: permits check that before a
         change, and the result of the last change must still be recorded afterwards.
         """
-        at = self._clock.now().wall
+        written = await self._appends.submit((epoch, self._clock.now().wall, entries))
+        if isinstance(written, StaleEpoch):
+            raise written
+        return written
 
-        def write() -> tuple[JournalEntry, ...]:
-            database = self._for_writing
+    async def _append_all(self, appends: Sequence[_Append]) -> list[_Appended]:
+        """Appends that wait at the same time share one transaction. Each has its own epoch checked."""
+
+        def write() -> list[_Appended]:
+            database, results, new_lines = self._for_writing, list[_Appended](), []
             with transaction(database):
-                self._require_epoch(database, epoch)
-                written, lines = chained(entries, epoch, at, self._head(database))
-                insert_lines(database, lines)
-            return written
+                head, require_epoch = self._head(database), cache(partial(self._require_epoch, database))
+                for epoch, at, entries in appends:
+                    try:
+                        require_epoch(epoch)
+                    except StaleEpoch as error:
+                        results.append(error)
+                        continue
+                    written, lines = chained(entries, epoch, at, head)
+                    head = (written[-1].sequence, written[-1].hash) if written else head
+                    results.append(written)
+                    new_lines += lines
+                insert_lines(database, new_lines)
+            return results
 
         return await self._write(write)
 

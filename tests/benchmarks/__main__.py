@@ -37,6 +37,7 @@ BENCHMARKS = {
     "intents": intents.measure,
     "policies": policies.measure,
     "lab-loss": lab_loss.measure,
+    "many-names": lab_loss.measure_many_names,
     "large-fleet": large_fleet.measure,
     "pages": telling.measure_pages,
     "told": telling.measure_delays,

@@ -5,6 +5,7 @@ The region is killed with its vantage and its clients' endpoint (SIGKILL), or fr
 
 import tempfile
 import time
+from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,8 @@ from failover.store.reader import NoStore, open_reader
 from tests.benchmarks.figures import Figure
 
 REPEATED = 3
+SHIPPED_TIMING = {"inventoryInterval": "10s", "inventoryMaxAge": "30s"}
+"""A lab reads its clusters five times as often by default."""
 LIMITS = {"killed": (7, 8, 10), "silent": (8, 10, None)}
 
 
@@ -46,8 +49,29 @@ def measure() -> list[Figure]:
     return figures
 
 
-def _once(*, silent: bool) -> tuple[float, float, float]:
-    lab = make_lab(applications=[["bench", 100, 6]], floor=66)
+def measure_many_names() -> list[Figure]:
+    """100 applications with one Deployment and one DNS name each, all in one zone."""
+    applications = [(f"bench-{number:03d}", 1, 6) for number in range(100)]
+    runs = [_once(silent=False, applications=applications, timing=SHIPPED_TIMING) for _ in range(REPEATED)]
+    values = tuple(read_back - verdict for verdict, read_back, _ in runs)
+    return [
+        Figure(
+            benchmark="100 applications",
+            what="verdict to the last DNS name read back",
+            unit="s",
+            limit=1,
+            values=values,
+        )
+    ]
+
+
+def _once(
+    *,
+    silent: bool,
+    applications: Sequence[tuple[str, int, int]] = (("bench", 100, 6),),
+    timing: dict[str, str] | None = None,
+) -> tuple[float, float, float]:
+    lab = make_lab(applications=applications, floor=66, timing=timing or {})
     with tempfile.TemporaryDirectory(prefix="bench-") as folder:
         processes = LabProcesses(lab, Path(folder))
         try:
@@ -125,7 +149,7 @@ def began_s(processes: LabProcesses, fault: float) -> float:
 
 def _runs(processes: LabProcesses) -> list[Run]:
     reader = open_reader(processes.state)
-    rows = reader.entries()
+    rows = reader.entries(limit=100_000)
     reader.close()
     entries: list[JournalEntry] = [
         from_plain(JournalEntry, {k: v for k, v in row.items() if k != "text"}) for row in rows

@@ -25,17 +25,16 @@ from failover.store.reader import NoStore, open_reader
 from tests.benchmarks import quiet_cluster
 from tests.benchmarks.big_region import write_pages
 from tests.benchmarks.figures import Figure
-from tests.benchmarks.lab_loss import verdict_s
+from tests.benchmarks.lab_loss import SHIPPED_TIMING, verdict_s
 from tests.benchmarks.stalls import longest
 
 SIZES = (10, 100)
 PODS = 5000
 WATCHED_S = 45.0
-TIMING = {"inventoryInterval": "10s", "inventoryMaxAge": "30s"}
 FIGURES = {
     "first": ("first reading of all", "s", 120),
     "age": ("age of an inventory, p99", "s", 15),
-    "cpu": ("CPU", "% of a core", 40),
+    "cpu": ("CPU", "% of a core", 30),
     "memory": ("resident memory", "MiB", 400),
     "stall": ("longest turn of the event loop", "ms", 250),
     "verdict": ("region killed: confirmed verdict", "s", 47),
@@ -104,7 +103,7 @@ def _lab(clusters: int) -> Lab:
     return replace(
         base,
         profile="balanced",
-        timing=TIMING,
+        timing=SHIPPED_TIMING,
         clusters=tuple(
             LabCluster(
                 name=f"c{number:03d}",

@@ -31,12 +31,19 @@ def measure() -> list[Figure]:
     return [
         Figure(benchmark=name, what="fault to verdict", unit="s", limit=7, values=killed[0]),
         Figure(benchmark=name, what="fault to DNS read back", unit="s", limit=9, values=killed[1]),
+        Figure(
+            benchmark=name,
+            what="verdict to DNS read back",
+            unit="s",
+            limit=1,
+            values=tuple(served - verdict for verdict, served in zip(killed[0], killed[1], strict=True)),
+        ),
         Figure(benchmark=name, what="fault to replicas ready", unit="s", limit=16, values=killed[2]),
         Figure(
             benchmark=name,
             what="first run to ready against a bare loop",
             unit="x",
-            limit=1.25,
+            limit=1.05,
             values=killed[3],
         ),
         Figure(

@@ -64,11 +64,12 @@ async def test_a_permit_that_expires_in_the_queue_sends_nothing(lab: LabWorld) -
     permit = replace(who.permit(), expires_mono=105.0)
     first = asyncio.create_task(zone.change(permit, who.change("p", (None, SHOP_EAST))))
     web = type(SHOP)("web")
+    while not lab.servers[0].updates:  # noqa: ASYNC110  the first has left, so the second gets a message of its own
+        await asyncio.sleep(0.001)
     second = asyncio.create_task(
         zone.change(permit, who.change("p", (None, record("web", EAST)), application=web))
     )
-    while not lab.servers[0].updates:  # noqa: ASYNC110  the first has left, the second waits behind it
-        await asyncio.sleep(0.001)
+    await asyncio.sleep(0)  # it is asked for while its permit holds
     now = 105.0
     await first
     with pytest.raises(Unavailable, match="expired"):
@@ -245,7 +246,7 @@ async def test_a_hundred_applications_change_at_once_over_one_connection(lab: La
             for item in names
         )
     )
-    assert lab.servers[0].updates == 100
+    assert lab.servers[0].updates < 10, "they share messages"
     await until_effective(zone, *names)
 
 

@@ -89,6 +89,11 @@ class JobRunner:
         if due:
             self._task = start_task(partial(_in_turn, due), self._context.report_defect)
 
+    async def finish(self) -> None:
+        """Wait for the work under way."""
+        if self._task is not None:
+            await asyncio.wait([self._task])
+
     async def stop(self) -> None:
         await cancel_and_wait(self._task)
 

@@ -10,7 +10,8 @@ from failover.controller.automation.deposed_writers import DeposedWriters
 from failover.controller.automation.drift_repair import DriftRepair, RoutingRecordRepair
 from failover.controller.automation.intermittent import RECONSIDER_S, fails_now
 from failover.controller.automation.jobs import DueWork, JobRunner
-from failover.controller.automation.outages import Outage, OutageFinder, domain_of
+from failover.controller.automation.outage_planner import OutagePlanner
+from failover.controller.automation.outages import Outage, OutageFinder
 from failover.controller.automation.pending_objects import PendingObjects
 from failover.controller.automation.preparation import Preparation, PreparationEnd
 from failover.controller.automation.second_schedules import SecondSchedules
@@ -27,22 +28,18 @@ from failover.execution.guards.admission import (
 from failover.execution.guards.evidence import source_verdicts, still_failing
 from failover.execution.guards.open_losses import is_rest_of_an_order
 from failover.execution.guards.rules import refuse
-from failover.execution.runs.external_changes import with_sent_replicas
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.errors import Refused, StoreError
 from failover.model.journal import AbortRequested, Entry, Run, RunState, RunWidened, StepState
 from failover.model.plan import Plan, RunKind, releases_stuck
-from failover.model.plan_request import PlanRequest
 from failover.model.policy import Mode
 from failover.model.reasons import WORKLOAD_MISSING, Refusal
 from failover.model.snapshot import Snapshot
-from failover.model.steps import ScaleStep
-from failover.planner import plan as make_plan
+from failover.model.steps import ChangeRecordsStep, ScaleStep
 from failover.planner import widen
 
-CATCH_UP_S = 2.0
-BUSY_S = 0.1
-"""How long a plan waits for the readings of clusters that a preparation is changing."""
+DNS_FIRST_S = 1.0
+"""The longest time after a verdict for which the status, and so the page, waits for the DNS changes."""
 REST_FACTOR, REST_MAX_S = 20.0, 5.0
 """While a run answers an outage, the next plan for it waits this many times as long as the last one took: planning stalls the run."""
 
@@ -57,9 +54,10 @@ class AutomationLoop:
         self.context, self.reconsider_s = context, pace.reconsider_s
         self.recommendations: dict[str, Plan] = {}
         self._considered: dict[str, tuple[object, float]] = {}
-        self._planning_s = 0.0
-        self._finder, self._runner = OutageFinder(context), JobRunner(context)
+        self._on_opened, self._dns_first_until = on_opened, -inf
+        self._finder, self._runner = OutageFinder(context), JobRunner(context, on_opened)
         self._preparation = Preparation(context)
+        self._planner = OutagePlanner(context, self._preparation, pace.tick_s)
         self._preparation_end = PreparationEnd(context, pace.keeps_prepared_s)
         self._drift, self._routing_records = DriftRepair(context), RoutingRecordRepair(context)
         self._pending_objects = PendingObjects(context)
@@ -84,15 +82,38 @@ class AutomationLoop:
         work = self._aborts(partial(withdrawals, context))
         if due := [case for case in cases if self._due(case, now)]:
             work.append(partial(self._decide_all, due))
+            if now - self._dns_first_until > DNS_FIRST_S and any(
+                case.key not in self._considered for case in due
+            ):
+                self._dns_first_until = now + DNS_FIRST_S
         work += (
             runner.due(self._preparation)
             or self._aborts(self._preparation_end.ended) + runner.due(self._preparation_end)
             or ([] if cases else runner.due(self._drift))
         )
-        runner.start([*work, *runner.due(self._routing_records), *runner.due(self._pending_objects)])
+        runner.start(
+            [
+                *work,
+                *self._planner.look_ahead(),
+                *runner.due(self._routing_records),
+                *runner.due(self._pending_objects),
+            ]
+        )
+
+    @property
+    def dns_comes_first(self) -> bool:
+        """Whether an outage was confirmed a moment ago, and its DNS changes are under way. Building the status would delay them."""
+        if self.context.now().mono >= self._dns_first_until:
+            return False
+        return self._runner.busy or any(
+            isinstance(step, ChangeRecordsStep) and run.steps[step.id].state is not StepState.DONE
+            for run in self.context.open_runs()
+            if run.plan.run_kind.answers_loss and run.state is RunState.RUNNING
+            for step in run.plan.steps
+        )
 
     async def stop(self) -> None:
-        for runner in (self._fence_runner, self._schedule_runner, self._runner):
+        for runner in (self._fence_runner, self._schedule_runner, self._runner, self._planner):
             await runner.stop()
 
     def _aborts(self, find: Callable[[], Iterator[tuple[str, Entry]]]) -> list[DueWork]:
@@ -110,7 +131,7 @@ class AutomationLoop:
             fleet, judgement = self.context.policy.fleet, self.context.judgement
             rested = last is None or now - last[1] >= RECONSIDER_S
             return rested and fails_now(judgement, fleet, case.sources, now)
-        rest_s = min(REST_MAX_S, REST_FACTOR * self._planning_s) if self._covering(case) else 0.0
+        rest_s = min(REST_MAX_S, REST_FACTOR * self._planner.planning_s) if self._covering(case) else 0.0
         return last is None or last[0] != case or now - last[1] >= max(self.reconsider_s, rest_s)
 
     # -- automation ----------------------------------------------------------------------------------------------------
@@ -128,37 +149,9 @@ class AutomationLoop:
             finally:
                 self.context.deciding = False
 
-    async def _plan(self, request: PlanRequest) -> tuple[Plan, Snapshot]:
-        """The plan for an outage. It waits for no API server that is busy with a preparation, and counts on what that has sent.
-
-        The exception is a cluster in which the preparation has created a workload: no replicas can be planned there until it was read.
-        """
-        context = self.context
-        prepared = bool(context.history.preparations)
-        await context.observed.catch_up(
-            context.policy, context.changes.latest(), BUSY_S if prepared else CATCH_UP_S
-        )
-        if unread := self._preparation.clusters_with_unread_workloads():
-            await context.observed.catch_up(context.policy, dict.fromkeys(unread, inf), CATCH_UP_S)
-        began = context.now().mono
-        snapshot = with_sent_replicas(
-            context.snapshot(), [run for run in context.open_runs() if run.plan.prepares]
-        )
-        plan: Plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
-        self._planning_s = context.now().mono - began
-        return plan, snapshot
-
     async def _decide(self, case: Outage) -> None:
         context = self.context
-        await context.observed.refresh(context.policy, (), context.ports.zones)
-        request = PlanRequest(
-            run_kind=case.run_kind,
-            domain=domain_of(context.policy.fleet, case.region, case.sources),
-            sources=case.sources,
-            applications=case.applications,
-            failing_percent=case.failing_percent,
-        )
-        plan, snapshot = await self._plan(request)
+        plan, snapshot = await self._planner.plan(case)
         _, known_since = outage_times(context, case.sources)
         confirmed = case.failing_percent == 100
         stopped = await stop_planned_runs(
@@ -192,6 +185,7 @@ class AutomationLoop:
             return
         for part, approved in self._by_mode(plan):
             await open_on_verdicts(context, part, approved=approved)
+            self._on_opened()
 
     async def _replicas_still_pending(self, plan: Plan) -> bool:
         """Whether the replicas that the plan releases are still pending, by a new inventory. If not, the plan is made anew."""

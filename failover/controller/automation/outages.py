@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from math import inf
 
 from failover.controller.automation.intermittent import failing_regions
 from failover.controller.state.context import Context
@@ -41,6 +42,38 @@ def domain_of(fleet: Fleet, region: RegionName, sources: tuple[ClusterName, ...]
     if len(sources) == 1 and sum(entry.region == region for entry in fleet.clusters) > 1:
         return Domain(kind=DomainKind.CLUSTER, name=sources[0])
     return Domain(kind=DomainKind.REGION, name=region)
+
+
+def next_outage(judgement: Judgement, fleet: Fleet) -> tuple[Outage, float] | None:
+    """The outage that is confirmed next if no probe succeeds, and the seconds until then."""
+    failing: dict[RegionName, list[Verdict]] = {}
+    for verdict in judgement.verdicts:
+        if (
+            verdict.kind.no_longer_serves
+            and verdict.subject.application is None
+            and (region := fleet.region_of.get(verdict.subject.cluster))
+        ):
+            failing.setdefault(region, []).append(verdict)
+    found = []
+    for region, verdicts in failing.items():
+        down = [verdict for verdict in verdicts if verdict.kind is VerdictKind.DOWN]
+        left_s = max(
+            inf if verdict.confirming_s is None else verdict.confirm_needed_s - verdict.confirming_s
+            for verdict in verdicts
+        )
+        if 0 < left_s < inf:
+            sources = tuple(sorted(verdict.subject.cluster for verdict in down or verdicts))
+            found.append(
+                (
+                    Outage(
+                        region=region,
+                        run_kind=RunKind.EVACUATION if down else RunKind.STEERING,
+                        sources=sources,
+                    ),
+                    left_s,
+                )
+            )
+    return min(found, key=lambda pair: pair[1], default=None)
 
 
 class OutageFinder:

@@ -44,6 +44,7 @@ from failover.model.journal import (
 from failover.model.objects import ObjectState
 from failover.model.permit import Permit
 from failover.model.reasons import Refusal
+from failover.model.steps import ScaleStep
 
 Completed = Callable[[Intent, Effect], Sequence[Entry]]
 """Further journal entries for a change that landed. A scale step is done at once, a record change must be verified first."""
@@ -201,6 +202,8 @@ def _overtaken(context: Context, run: Run, step: StepId) -> bool:
     current = context.runs.get(run.id, run)
     if step not in current.steps:
         return False  # a fence belongs to no step
+    if run.plan.prepares and current.abort is not None and isinstance(run.plan.by_id.get(step), ScaleStep):
+        return True  # the general answer takes a pass over all steps, just when DNS is about to change
     given_up = current.steps[step].state is StepState.FAILED
     return given_up or not may_begin(replace(run, abort=current.abort), step)
 

@@ -52,7 +52,7 @@ from failover.model.steps import ChangeRecordsStep
 
 VERIFY_EVERY_S, ANSWERED_EVERY_S = 0.1, 1.0
 VERIFY_DEADLINE_S = 120.0
-JUST_READ_S = 2.0
+JUST_READ_S, PLANNED_FROM_S = 2.0, 3.5
 OFFER_AGAIN_AFTER_S = 90.0
 """Providers serve a change within a minute. One that takes longer may never complete (this happens when the provider itself fails
 over), so it is sent again.
@@ -155,7 +155,7 @@ class RecordSteps:
         state = self._context.observed.zones_since_changes().get(step.zone)
         if state is None or run.steps[step.id].attempts or not run.plan.run_kind.answers_loss:
             return None
-        recent = self._context.now().mono - state.read_mono <= JUST_READ_S
+        recent = self._context.now().mono - state.read_mono <= PLANNED_FROM_S
         as_planned = all(one.before and one.before == state.find(*_key(one)) for one in step.changes)
         return state if recent and as_planned and not _as_intended(step, state) else None
 

@@ -177,8 +177,8 @@ class Context:
         epoch = self.leadership.epoch
         if epoch is None:
             raise StoreError("this controller is not the leader: it must not write to the journal")
-        if self.ports.shared_store is not None and not self._unsettled_jump():
-            return await self._append(epoch, entries)  # those that wait share its next transaction
+        if not self._unsettled_jump():
+            return await self._append(epoch, entries)  # those that wait share the store's next transaction
         async with self._append_lock:
             # The store stamps entries by the machine's wall clock: a jump of it is journaled first, in the same batch.
             jumps = self._unsettled_jump()

@@ -6,7 +6,7 @@ A reading that fails leaves the last one in place, with its age (I1).
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeVar
@@ -95,6 +95,8 @@ class ObservedFleet:
         self.inventory_errors: dict[ClusterName, str] = {}
         self._silent_at: dict[ClusterName, float] = {}
         """When the latest reading of a cluster ended without any answer (monotonic seconds)."""
+        self.zone_reading_s: dict[ZoneName, float] = {}
+        """How long the last successful reading of each zone took."""
         self.zone_errors: dict[ZoneName, str] = {}
         self.refused_clusters: set[ClusterName] = set()
         """Clusters whose latest reading failed by something that a person must mend: credentials, rights, a certificate, a file."""
@@ -189,7 +191,9 @@ class ObservedFleet:
         spread = min(interval, max(min(1.0, interval / 5), 0.05 * len(self._ports.clusters)))
         await self._ports.clock.sleep(self._ports.random.uniform(0, spread))
         while True:
-            async with self._gate(policy, name):
+            # First lists queue in the adapter, in another order. A second queue would hold back the clusters whose list is complete.
+            queued = proofs is not None and name not in self.read_at
+            async with nullcontext() if queued else self._gate(policy, name):
                 seen = await self.read_cluster(policy, name, anew=proofs is None)
             if seen is not None and policy.fleet.cluster(name).fence is FenceMode.POLICY:
                 await self._ask_fence(name, seen)
@@ -333,6 +337,7 @@ class ObservedFleet:
             _mark(self.refused_zones, name, isinstance(error, NEEDS_A_PERSON))
             self.zones.pop(name, None)
             return None
+        self.zone_reading_s[name] = self._ports.clock.now().mono - state.read_mono
         self.zone_errors.pop(name, None)
         self.refused_zones.discard(name)
         known = self.zones.get(name)

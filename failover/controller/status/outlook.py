@@ -50,7 +50,7 @@ class Outlook:
         judgement = self._context.judgement
         falling = any(one.kind.no_longer_serves and not one.confirmed for one in judgement.verdicts)
         running = any(run.state is RunState.RUNNING for run in self._context.open_runs())
-        return not (falling or running or judgement.warm_up)
+        return not (falling or running or self._context.deciding or judgement.warm_up)
 
     async def _compute(self) -> None:
         context, about = self._context, self._situation()

@@ -63,7 +63,7 @@ def _why(application: Application, runs: Sequence[Run]) -> list[dict[str, Any]]:
     for run in reversed(runs):
         if not any(_concerns(application, part) for part in run.plan.applications):
             continue
-        scaled = _scaled(run)
+        scaled = _scaled(run, application)
         for reason in chain(_given(application, run, scaled), _placed(application, run, scaled)):
             key = (reason.workload, reason.cluster)
             if key not in found:
@@ -91,12 +91,13 @@ def _concerns(application: Application, part: ApplicationPlan) -> bool:
     return part.application == application.name or any(row.owner == application.name for row in part.sheds)
 
 
-def _scaled(run: Run) -> _Scaled:
-    """Workloads that the run has scaled, with the cluster."""
+def _scaled(run: Run, application: Application) -> _Scaled:
+    """The application's workloads that the run has scaled, with the cluster."""
     return frozenset(
         (step.workload, step.cluster)
         for step in run.plan.scales
-        if run.steps[step.id].state in (StepState.EFFECTED, StepState.DONE)
+        if application.name in (step.application, step.owner)
+        and run.steps[step.id].state in (StepState.EFFECTED, StepState.DONE)
     )
 
 

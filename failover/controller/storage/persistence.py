@@ -63,6 +63,7 @@ class StatePersistence:
         self._saved_at: dict[ClusterName, float] = {}
         self._ledger_at: dict[ClusterName, float] = {}
         self._last: dict[str, float] = {}
+        self._only_urgent = False
         self._took_s: dict[str, float] = {}
         self._held: frozenset[tuple[Subject, float]] = frozenset()
         self._identities: dict[ClusterName, str] = {}
@@ -130,8 +131,12 @@ class StatePersistence:
 
     # -- saving --------------------------------------------------------------------------------------------------------
 
-    def save(self, now: Now) -> None:
-        """Start to save what is due, unless saving is under way. Only the leader saves."""
+    def save(self, now: Now, *, only_urgent: bool = False) -> None:
+        """Start to save what is due, unless saving is under way. Only the leader saves.
+
+        `only_urgent`: the status and other periodic documents wait. A new hold-down, for example, does not.
+        """
+        self._only_urgent = only_urgent
         if self._saving is not None and not self._saving.done():
             return
         if self._context.leadership.acting(now) and self._anything_due(now):
@@ -231,7 +236,7 @@ class StatePersistence:
 
     def _is_due(self, what: str, now: Now, every_s: float) -> bool:
         rest_s = min(REST_MAX_S, REST_FACTOR * self._took_s.get(what, 0.0))
-        return now.mono - self._last.get(what, float("-inf")) >= every_s + rest_s
+        return not self._only_urgent and now.mono - self._last.get(what, float("-inf")) >= every_s + rest_s
 
     def _due(self, what: str, now: Now, every_s: float) -> bool:
         if not self._is_due(what, now, every_s):

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Sequence
-from functools import partial
 from pathlib import Path
 
 import dns.exception
@@ -14,15 +13,18 @@ import dns.name
 import dns.rcode
 import dns.rdatatype
 import dns.tsig
+import dns.update
 
+from failover.batching import Batcher
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import HINTS
 from failover.dnszones.change_rules import refuse_unsafe_change
-from failover.dnszones.readback.authoritative import verify_server
+from failover.dnszones.readback.authoritative import serial_before, verify_server
 from failover.dnszones.readback.delegated_servers import PublishedServers
 from failover.dnszones.readback.delegation import TYPES
 from failover.dnszones.rfc2136.live_check import check_zone
 from failover.dnszones.rfc2136.own_records import OwnRecords, Question
+from failover.dnszones.rfc2136.shared_updates import UPDATES_MAX, PermitExpired, SharedUpdates
 from failover.dnszones.rfc2136.tsig_key import load_key
 from failover.dnszones.rfc2136.update_message import (
     HintUpdate,
@@ -57,6 +59,7 @@ from failover.model.errors import (
     OutcomeUnknown,
     Rejected,
     TargetError,
+    Unavailable,
 )
 from failover.model.fences import fence_text, foreign_fence
 from failover.model.ids import ApplicationName
@@ -79,7 +82,7 @@ READS_MAX = 3
 class RFC2136Zone(ZoneAdapter):
     """One zone. Reads and changes go to its primary, over one shared TCP connection; all its servers are read back.
 
-    One update is sent at a time in a zone, and one change with its read-back runs at a time for each application. A
+    One message of updates is sent at a time in a zone, and one change with its read-back runs at a time for each application. A
     change is sent once: if its outcome is unclear, the caller reads it back.
     """
 
@@ -95,7 +98,10 @@ class RFC2136Zone(ZoneAdapter):
         self._key: dns.tsig.Key | None = None
         self._connection: DnsConnection | None = None
         self._connecting = asyncio.Lock()
-        self._writing = asyncio.Lock()
+        self._updates = SharedUpdates(self._exchange_update, asyncio.Lock())
+        self._assertions = SharedUpdates(self._exchange_assertion)
+        self._serials = Batcher(self._ask_serial, size_max=UPDATES_MAX)
+        self._verifications = Batcher(self._verify_all, size_max=UPDATES_MAX)
         self._applications: defaultdict[ApplicationName, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._serial: int | None = None
         self._own = OwnRecords(self._apex, self._exchange_signed)
@@ -159,6 +165,22 @@ class RFC2136Zone(ZoneAdapter):
         If that is unknown, after a restart or a change of leader, the primary's present serial counts. A dead primary
         does not keep the others from being asked.
         """
+        return await self._verifications.submit(record_sets)
+
+    async def _verify_all(self, changes: Sequence[Sequence[RecordSet]]) -> list[tuple[ServerAnswer, ...]]:
+        """Changes share one answer, unless a server that is up to date gets some of their records wrong."""
+        serial = self._serial
+        answers = await self._verify([record_set for change in changes for record_set in change])
+        if len(changes) == 1 or all(
+            answer.matches
+            or answer.serial is None
+            or (serial is not None and serial_before(answer.serial, serial))
+            for answer in answers
+        ):
+            return [answers] * len(changes)
+        return await asyncio.gather(*map(self._verify, changes))
+
+    async def _verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         wanted = tuple(canonical_record_set(item) for item in record_sets)
         serial = self._serial
         if serial is None:
@@ -273,10 +295,13 @@ class RFC2136Zone(ZoneAdapter):
         return found
 
     async def _read_serial(self) -> int:
+        return await self._serials.submit(None)
+
+    async def _ask_serial(self, callers: Sequence[None]) -> list[int]:
         found = await self._ask(self._apex, dns.rdatatype.SOA)
         if found.rrset is None:
             raise Rejected(f"{self._target} has no zone {self.entry.apex}", target=self.name)
-        return int(found.rrset[0].serial)
+        return [int(found.rrset[0].serial)] * len(callers)
 
     async def _published(self) -> PublishedServers:
         """The name servers in the zone's NS records, with those of their addresses that the zone itself holds."""
@@ -330,7 +355,7 @@ class RFC2136Zone(ZoneAdapter):
     ) -> dns.rcode.Rcode:
         message = build_update(self.entry, change, hints)  # before the lock: another update may be on its way
         try:
-            return await self._exchange_update(permit, message)
+            return await self._updates.exchange(message, permit)
         except dns.exception.TooBig:
             raise too_large(self.entry, change) from None
 
@@ -347,7 +372,7 @@ class RFC2136Zone(ZoneAdapter):
         self._require_scratch_fence([] if last is None else [fence_of(last, SCRATCH)], fence)
         held = [one.rrset for one in found if one.rrset is not None]
         rcode = (
-            await self._exchange_update(permit, build_removal(self.entry, held))
+            await self._updates.exchange(build_removal(self.entry, held), permit)
             if held
             else dns.rcode.NOERROR
         )
@@ -359,31 +384,42 @@ class RFC2136Zone(ZoneAdapter):
             raise refused_update(rcode, zone=self.name, apex=self.entry.apex, key=self._key_name())
         return len(held)
 
-    async def _exchange_update(self, permit: Permit, message: dns.message.Message) -> dns.rcode.Rcode:
-        async with self._writing:
-            for attempt in (1, 2):
-                try:
-                    connection = await self._connect()
-                    message.use_tsig(self._key)
-                    timeout_s = self.entry.timeout_s
-                    answer = await connection.exchange(
-                        message, timeout_s=timeout_s, before_send=partial(self._require_valid, permit)
-                    )
-                    return answer.rcode()
-                except NotSent as error:  # the server had closed the old connection: nothing was sent
-                    if attempt == 2 or error.timed_out:
-                        raise self._translate(error, sent_changes=False) from None
-                except WIRE_ERRORS as error:
-                    raise self._translate(error, sent_changes=True) from None
+    async def _exchange_update(
+        self, message: dns.update.UpdateMessage, permits: Sequence[Permit]
+    ) -> dns.rcode.Rcode:
+        def require_valid() -> None:
+            try:
+                for permit in permits:
+                    self._require_valid(permit)
+            except Unavailable as error:
+                raise PermitExpired(str(error), target=self.name) from None
+
+        for attempt in (1, 2):
+            try:
+                connection = await self._connect()
+                message.use_tsig(self._key)
+                answer = await connection.exchange(
+                    message, timeout_s=self.entry.timeout_s, before_send=require_valid
+                )
+                return answer.rcode()
+            except NotSent as error:  # the server had closed the old connection: nothing was sent
+                if attempt == 2 or error.timed_out:
+                    raise self._translate(error, sent_changes=False) from None
+            except WIRE_ERRORS as error:
+                raise self._translate(error, sent_changes=True) from None
         raise AssertionError("the second attempt returns or raises")
+
+    async def _exchange_assertion(
+        self, message: dns.update.UpdateMessage, _: Sequence[Permit]
+    ) -> dns.rcode.Rcode:
+        return (await self._exchange_signed(message)).rcode()
 
     async def _holds(self, change: ZoneChange) -> bool:
         """True if everything is as intended, asked in one message: prerequisites alone change nothing (RFC 2136 2.4).
 
         Prerequisites compare no TTLs. `verify` reads those at every server.
         """
-        answer = await self._exchange_signed(build_assertion(self.entry, change))
-        if answer.rcode() != dns.rcode.NOERROR:
+        if await self._assertions.exchange(build_assertion(self.entry, change)) != dns.rcode.NOERROR:
             return False
         self._serial = await self._read_serial()
         return True

@@ -41,13 +41,14 @@ def source_verdicts(plan: Plan, situation: GuardContext) -> tuple[tuple[str, Ver
     included = [part.application for part in plan.applications if part.left_out is None]
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
-        own = [situation.judgement.of(Subject(cluster=name, application=item)) for item in included]
         if (
             verdict is not None
             and not verdict.kind.no_longer_serves
             and plan.run_kind is RunKind.STEERING
             and not plan.intermittent
-            and any(own)
+            and any(
+                own := [situation.judgement.of(Subject(cluster=name, application=item)) for item in included]
+            )
             and not dict(plan.verdicts).get(name, verdict.kind).no_longer_serves
         ):
             found += [(f"{item}@{name}", one) for item, one in zip(included, own, strict=True)]

@@ -316,6 +316,8 @@ def _same_records(change: RecordsChange, step: ChangeRecordsStep) -> bool:
 def _velocity(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
     """The rate limit of the target (I12). Raising a fence is exempt: it happens once for each leader and cluster."""
     target, rate = intent.change.target, situation.policy.guards.changes_per_second
+    if isinstance(intent.change, RecordsChange):
+        rate = next((zone.changes_per_second for zone in situation.policy.zones if zone.name == target), rate)
     sent, last = situation.sent_last_second.get(target, 0), situation.last_sent.get(target)
     ago = None if last is None else situation.now.mono - last
     if isinstance(intent.change, RaiseFence) or room(rate, sent_last_second=sent, since_last_s=ago) > 0:

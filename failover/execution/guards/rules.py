@@ -59,7 +59,7 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("halted", "I23", FIRM, "a run that is halted or waits for approval sends nothing"),
     ("aborted", "I21", FIRM, "a run that is being aborted begins no new step"),
     ("busy", "I21", BY_NAME, "an application has one run at a time; a person's run supersedes the one under way, and never runs beside it"),
-    ("velocity", "I12", BY_NAME, "at most `changesPerSecond` changes go to one cluster"),
+    ("velocity", "I12", BY_NAME, "at most `changesPerSecond` changes go to one cluster or one DNS zone"),
     ("share-per-step", "I12", BY_NAME, "one change moves at most `sharePerStep` of a workload's replicas"),
     # capacity and health
     ("still-serving", "I4", BY_NAME, "a cluster that serves is not evacuated"),

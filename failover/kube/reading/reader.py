@@ -1,5 +1,6 @@
 """Fetches what an inventory is made of, page by page. A list is complete, or an error."""
 
+import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
@@ -35,12 +36,17 @@ from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.inventory import WorkloadState
 from failover.model.policy import WorkloadRef
 from failover.model.time import Now
+from failover.supervision import cancel_and_wait
 
 T = TypeVar("T")
 TableT = TypeVar("TableT", bound=ObjectTable[Any])
 
 PAGE, SLOW_PAGE = 500, 50
 PAGE_BYTES = 8 * 1024 * 1024
+SMALL_PAGE_BYTES = 8 * 1024
+"""Such a page is decoded at once. It would wait far longer for a turn than its decoding takes."""
+GROUPS_AT_ONCE = 4
+"""Namespaces whose workloads a run reads at the same time. Changes need connections too."""
 LIST_ATTEMPTS_MAX = 3
 METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 SINGLE_GETS_MAX = 3
@@ -135,7 +141,9 @@ class Reader:
             if len(text) > PAGE_BYTES:
                 self._limits[path] = max(1, limit * PAGE_BYTES // len(text))
             try:
-                at.more, version = await in_turn(partial(read, text))
+                at.more, version = (
+                    read(text) if len(text) <= SMALL_PAGE_BYTES else await in_turn(partial(read, text))
+                )
             except ValueError as error:
                 sentence = f"{path}: the answer is not a list of objects ({error})"
                 raise Unavailable(sentence, target=self._transport.target) from None
@@ -246,8 +254,19 @@ class Reader:
     async def workloads(self, refs: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
         """States in the order of `refs`, without what pods and Services say. Raises TargetError unless all are known."""
         found: dict[WorkloadRef, WorkloadState] = {}
-        for path, group in _groups(refs).items():
-            await self._read_group(path, group, READ_TIMEOUT_S, always=True)
+        groups = _groups(refs)
+        unread = iter(groups.items())
+
+        async def read_groups() -> None:
+            for path, group in unread:
+                await self._read_group(path, group, READ_TIMEOUT_S, always=True)
+
+        workers = [asyncio.ensure_future(read_groups()) for _ in range(min(GROUPS_AT_ONCE, len(groups)))]
+        try:
+            await asyncio.gather(*workers)
+        finally:
+            await cancel_and_wait(*workers)
+        for group in groups.values():
             for ref in group.refs:
                 state = state_of(self._transport.target, ref, group, None)
                 if isinstance(state, TargetError):

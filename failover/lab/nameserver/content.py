@@ -195,7 +195,9 @@ class ZoneContent:
     def _apply(self, records: dict[RRsetKey, RRset], name: dns.name.Name, rrset: dns.rrset.RRset) -> None:
         kind, at_apex = rrset.rdtype, name == self.apex
         if rrset.deleting == dns.rdataclass.ANY:
-            for key in [key for key in records if key[0] == name and kind in (key[1], dns.rdatatype.ANY)]:
+            for key in [
+                key for key in records if kind in (key[1], dns.rdatatype.ANY) and key[0].labels == name.labels
+            ]:
                 if not (at_apex and key[1] in _APEX_KEPT):
                     del records[key]
         elif rrset.deleting == dns.rdataclass.NONE:

@@ -21,12 +21,12 @@ class LatestProbes:
 
     def answers(self, cluster: ClusterName) -> bool | None:
         """Whether clients reach the cluster; None if the vantages do not tell."""
-        return self._answers(self.judgement.of_cluster(cluster))
+        return self.is_reached(self.judgement.of_cluster(cluster))
 
     def serves(self, cluster: ClusterName, application: Application) -> bool:
         """Whether clients reach the cluster, and the application's own probe, if it has one, does not fail there."""
         own = self.judgement.of(Subject(cluster=cluster, application=application.name))
-        return self.answers(cluster) is True and self._answers(own) is not False
+        return self.answers(cluster) is True and self.is_reached(own) is not False
 
     def is_unseen(self, cluster: ClusterName) -> bool:
         """Whether no recent probe and no verdict says anything about the cluster."""
@@ -42,7 +42,8 @@ class LatestProbes:
         latest = [view for view in views if view.failures < self.fleet.timing.fall]
         return bool(latest) and latest[-1].outcome is not Outcome.OK
 
-    def _answers(self, verdict: Verdict | None) -> bool | None:
+    def is_reached(self, verdict: Verdict | None) -> bool | None:
+        """Whether clients reach the verdict's cluster or application; None if the vantages do not tell."""
         if verdict is None:
             return None
         latest = self._latest(verdict)

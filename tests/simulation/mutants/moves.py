@@ -7,6 +7,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
+from failover.controller.automation import outage_planner
 from failover.controller.policies import policy_in_force, policy_watcher
 from failover.controller.runs import ready_replicas, wait_steps
 from failover.controller.state import context, steady_clock
@@ -83,7 +84,6 @@ def two_writers() -> list[Patch]:
 
 
 def into_the_source() -> list[Patch]:
-    from failover.controller.automation import loop as automation
     from failover.planner import plan as real
 
     def plan(*arguments: Any, **named: Any) -> Any:
@@ -96,11 +96,10 @@ def into_the_source() -> list[Patch]:
         )
         return replace(made, applications=parts)
 
-    return [(automation, "make_plan", plan)]
+    return [(outage_planner, "make_plan", plan)]
 
 
 def into_nothing() -> list[Patch]:
-    from failover.controller.automation import loop as automation
     from failover.planner import plan as real
 
     def emptied(changes: Any) -> Any:
@@ -115,7 +114,7 @@ def into_nothing() -> list[Patch]:
         parts = tuple(replace(part, records=emptied(part.records)) for part in made.applications)
         return replace(made, steps=steps, applications=parts)
 
-    return [(automation, "make_plan", plan), (admission, "_no_target", nothing)]
+    return [(outage_planner, "make_plan", plan), (admission, "_no_target", nothing)]
 
 
 def without_room() -> list[Patch]:
@@ -140,7 +139,7 @@ def widens_too_far() -> list[Patch]:
             case = replace(case, sources=region)
             request = PlanRequest(
                 run_kind=case.run_kind,
-                domain=automation.domain_of(self.context.policy.fleet, case.region, region),
+                domain=outage_planner.domain_of(self.context.policy.fleet, case.region, region),
                 sources=region,
                 applications=case.applications,
             )

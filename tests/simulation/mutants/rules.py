@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.controller import app
-from failover.controller.automation import loop as automation
+from failover.controller.automation import outage_planner
 from failover.controller.runs import scale_steps
 from failover.execution.guards import evidence, permits, record_rules, scale_rules
 from failover.execution.guards.rules import refuse
@@ -86,7 +86,7 @@ def plans_for_a_neighbour() -> list[Patch]:
         return replace(made, steps=steps)
 
     return [
-        (automation, "make_plan", plan),
+        (outage_planner, "make_plan", plan),
         (permits, "record_refusals", _without(record_rules.record_refusals, "own-names")),
     ]
 

@@ -37,6 +37,7 @@ RULES = (
 Codes = npt.NDArray[np.int8]
 CODE = {rule: index for index, rule in enumerate(RULES)}
 COST = STRATEGIES.index(EngineStrategy.COST)
+BLOCK = 512
 PART = 1 << 16
 LEFT_SHARE = 0.75
 """A row below this part of its share by weight, and more than one replica below, has made room for others."""
@@ -54,7 +55,15 @@ class DecidingRules:
         weight = np.where(prepared.fits & (prepared.group == 0), prepared.weight, np.float32(0))
         total = np.bincount(prepared.demand, weights=weight, minlength=len(prepared.demands))
         self._per_weight: Floats = prepared.replicas / np.where(total > 0, total, 1.0)
+        self._blocks: dict[int, Codes] = {}
         self._at_bound = [np.append(table.held(state) >= table.bound, False) for table in spreads.tables]
+
+    def of_row(self, row: int) -> int:
+        """A plan asks for nearly every row, and a block of them takes hardly longer than one."""
+        block, offset = divmod(row, BLOCK)
+        if block not in self._blocks:
+            self._blocks[block] = self.of(slice(block * BLOCK, (block + 1) * BLOCK))
+        return int(self._blocks[block][offset])
 
     def all(self) -> Codes:
         """[P]: an index of RULES for every row, computed in parts that fit the processor's cache."""
@@ -156,7 +165,7 @@ class Reasons:
                 sentence=f"the placement of {demand} does not list {site}",
                 would_change=f"{site} in its placement",
             )
-        rule = RULES[int(self._binding.of(np.array([row]))[0])]
+        rule = RULES[self._binding.of_row(row)]
         sentence, change = self._say(rule, row)
         return Why(
             demand=demand,

@@ -1,0 +1,83 @@
+"""Sends the updates of several applications as one message: 100 applications would otherwise wait for 100 round trips.
+
+Each update keeps its own prerequisites, fence and permit. The server applies all of a message or none (RFC 2136 3.4).
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+
+import dns.exception
+import dns.rcode
+import dns.update
+
+from failover.batching import Batcher
+from failover.dnszones.wire.answers import PRECONDITION_RCODES
+from failover.model.errors import TargetError, Unavailable
+from failover.model.permit import Permit
+
+UPDATES_MAX = 100
+ABOUT_ONE_UPDATE = (*PRECONDITION_RCODES, dns.rcode.REFUSED, dns.rcode.NOTZONE, dns.rcode.FORMERR)
+"""With these answers nothing was changed, and the other updates of the message may succeed without the faulty one."""
+
+PermittedUpdate = tuple[dns.update.UpdateMessage, Permit | None]
+"""A message with prerequisites alone changes nothing, and needs no permit."""
+_UpdateResult = dns.rcode.Rcode | Exception
+
+
+class PermitExpired(Unavailable):
+    """One of a message's permits has expired, so the message was not sent."""
+
+
+class SharedUpdates:
+    """`send`: sends one message, after it has checked these permits. `lock`: held while a message is on its way."""
+
+    def __init__(
+        self,
+        send: Callable[[dns.update.UpdateMessage, Sequence[Permit]], Awaitable[dns.rcode.Rcode]],
+        lock: asyncio.Lock | None = None,
+    ) -> None:
+        self._send = send
+        self._batcher = Batcher(self._send_all, size_max=UPDATES_MAX, lock=lock)
+
+    async def exchange(
+        self, message: dns.update.UpdateMessage, permit: Permit | None = None
+    ) -> dns.rcode.Rcode:
+        """The answer to this update. Raises what `send` raises."""
+        result = await self._batcher.submit((message, permit))
+        if isinstance(result, Exception):
+            raise result
+        return result
+
+    async def _send_all(self, updates: Sequence[PermittedUpdate]) -> list[_UpdateResult]:
+        """A refused message is halved until the faulty update is alone. One that may have been applied is never sent again."""
+        if not _overlap(updates):
+            result: _UpdateResult
+            try:
+                result = await self._send(_joined(updates), [permit for _, permit in updates if permit])
+            except (TargetError, dns.exception.TooBig) as error:
+                result = error
+            divisible = result in ABOUT_ONE_UPDATE or isinstance(result, PermitExpired | dns.exception.TooBig)
+            if len(updates) == 1 or not divisible:
+                return [result] * len(updates)
+        half = len(updates) // 2
+        return [*await self._send_all(updates[:half]), *await self._send_all(updates[half:])]
+
+
+def _overlap(updates: Sequence[PermittedUpdate]) -> bool:
+    """Whether two updates concern one name. In one message, both would pass a prerequisite that only the first may pass."""
+    if len(updates) == 1:
+        return False
+    names = [
+        name
+        for message, _ in updates
+        for name in {rrset.name for rrset in (*message.prerequisite, *message.update)}
+    ]
+    return len(set(names)) < len(names)
+
+
+def _joined(updates: Sequence[PermittedUpdate]) -> dns.update.UpdateMessage:
+    joined = dns.update.UpdateMessage(updates[0][0].origin)
+    for message, _ in updates:
+        joined.prerequisite.extend(message.prerequisite)
+        joined.update.extend(message.update)
+    return joined

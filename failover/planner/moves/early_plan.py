@@ -1,0 +1,134 @@
+"""Decides whether a plan that was made just before a loss was confirmed may still run. If not, the controller plans again."""
+
+from dataclasses import dataclass, fields, replace
+
+from failover.model.inventory import ClusterInventory, WaitCause, WorkloadState
+from failover.model.plan import Plan
+from failover.model.policy import Policy
+from failover.model.snapshot import Snapshot
+from failover.planner.clients.latest_probes import LatestProbes
+
+COMPARED_APART = frozenset(
+    {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "failing_checks"}
+)
+"""Every other field of the snapshot must be equal, also one that it gains later. No answer to a loss reads `usual`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EarlyPlan:
+    """A plan, and what it was made from."""
+
+    plan: Plan
+    snapshot: Snapshot
+    policy: Policy
+
+    def changed_input(self, snapshot: Snapshot, policy: Policy) -> str:
+        """Names the first reason to plan again, or returns "". More replicas may have become ready meanwhile: the run waits for just that."""
+        before = self.snapshot
+        if not _is_plain(self.plan):
+            return "the plan depends on the latest capacity or on a database"
+        if policy is not self.policy:
+            return "the policy has changed"
+        if _health(before, policy) != _health(snapshot, policy):
+            return "a verdict or a probe result has changed"
+        if any(
+            cluster not in self.plan.sources
+            for _, cluster in before.failing_checks.keys() ^ snapshot.failing_checks.keys()
+        ):
+            return "a check of an application has changed"
+        if _records(before) != _records(snapshot):
+            return "a DNS record has changed"
+        if _fresh_clusters(before, policy) != _fresh_clusters(snapshot, policy) or not all(
+            map(_inventory_holds, before.inventories, snapshot.inventories)
+        ):
+            return "an inventory has changed"
+        if _journaled(before) != _journaled(snapshot):
+            return "baseline replicas or a database's writer have changed"
+        others = (field.name for field in fields(Snapshot) if field.name not in COMPARED_APART)
+        return next(
+            (
+                f"`{name}` of the snapshot has changed"
+                for name in others
+                if getattr(before, name) != getattr(snapshot, name)
+            ),
+            "",
+        )
+
+
+def _is_plain(plan: Plan) -> bool:
+    """Whether the plan moves everything, at no cost to others. Any other plan might turn out better a second later."""
+    return not plan.refusals and not any(
+        part.left_out or part.held_back or part.unplaced or part.sheds or part.database
+        for part in plan.applications
+    )
+
+
+def _health(snapshot: Snapshot, policy: Policy) -> object:
+    probes = LatestProbes(judgement=snapshot.judgement, fleet=policy.fleet, now_mono=snapshot.now.mono)
+    return [
+        (
+            verdict.subject,
+            verdict.kind,
+            verdict.serves,
+            verdict.control.state,
+            probes.is_reached(verdict),
+            verdict.hold_down_until is not None and verdict.hold_down_until > snapshot.now.wall,
+        )
+        for verdict in snapshot.judgement.verdicts
+    ]
+
+
+def _records(snapshot: Snapshot) -> object:
+    return [replace(zone, serial=0, read_mono=0.0) for zone in snapshot.zones]
+
+
+def _fresh_clusters(snapshot: Snapshot, policy: Policy) -> object:
+    oldest = snapshot.now.mono - policy.fleet.timing.inventory_max_age_s
+    return [(inventory.cluster, inventory.taken_mono >= oldest) for inventory in snapshot.inventories]
+
+
+def _journaled(snapshot: Snapshot) -> object:
+    """Baseline replicas and database writers, without the times at which they were read or written."""
+    baselines = [
+        (record.resting, record.set_to, record.limits)
+        for records in snapshot.resting.values()
+        for record in records.values()
+    ]
+    return baselines, [(state.writer, state.record) for state in snapshot.databases.values()]
+
+
+def _inventory_holds(before: ClusterInventory, after: ClusterInventory) -> bool:
+    """Free capacity is not compared: it changes all the time, and replicas that find none are placed again."""
+    return before is after or (
+        (before.uid, before.unread, before.cron_jobs, len(before.workloads))
+        == (after.uid, after.unread, after.cron_jobs, len(after.workloads))
+        and after.nodes_ready >= before.nodes_ready
+        and all(map(_workload_holds, before.workloads, after.workloads))
+    )
+
+
+def _workload_holds(before: WorkloadState, after: WorkloadState) -> bool:
+    def specified(state: WorkloadState) -> object:
+        limits = state.autoscaler and (
+            state.autoscaler.name,
+            state.autoscaler.min_replicas,
+            state.autoscaler.max_replicas,
+        )
+        return (
+            state.ref,
+            state.exists,
+            state.wanted,
+            limits,
+            state.requests,
+            state.single_writer,
+            state.unscalable,
+        )
+
+    def in_trouble(state: WorkloadState) -> int:
+        return sum(row.replicas for row in state.waiting or () if row.cause is not WaitCause.STARTING)
+
+    return (
+        specified(before) == specified(after)
+        and after.ready >= before.ready
+        and in_trouble(before) == in_trouble(after)
+    )
