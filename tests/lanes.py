@@ -84,7 +84,7 @@ def folder_of(nodeid: str) -> str:
 
 def waits(nodeid: str) -> bool:
     """Whether a test goes by real time."""
-    return folder_of(nodeid) not in COMPUTING
+    return folder_of(nodeid) not in COMPUTING and not nodeid.startswith("tests/cli/test_simulate.py")
 
 
 def unit_of(nodeid: str) -> str:

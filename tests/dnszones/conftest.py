@@ -108,3 +108,19 @@ async def bind(bind_world: BindWorld) -> AsyncIterator[BindWorld]:
     await bind_world.start()
     yield bind_world
     await bind_world.close()
+
+
+@pytest.fixture
+async def route53(tmp_path: Path) -> AsyncIterator[Route53World]:
+    world = Route53World(tmp_path)
+    await world.start()
+    yield world
+    await world.close()
+
+
+@pytest.fixture
+async def clouddns(tmp_path: Path) -> AsyncIterator[CloudDNSWorld]:
+    world = CloudDNSWorld(tmp_path)
+    await world.start()
+    yield world
+    await world.close()

@@ -3,7 +3,6 @@
 import json
 import stat
 import time
-from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -24,22 +23,6 @@ from .worlds import SHOP, CloudDNSWorld, Route53World, Writer, create, record, v
 EAST, WEST = "192.0.2.10", "198.51.100.10"
 SHOP_EAST, SHOP_WEST = record("shop", EAST), record("shop", WEST)
 SHOP_A = SHOP_EAST.key
-
-
-@pytest.fixture
-async def route53(tmp_path: Path) -> AsyncIterator[Route53World]:
-    made = Route53World(tmp_path)
-    await made.start()
-    yield made
-    await made.close()
-
-
-@pytest.fixture
-async def clouddns(tmp_path: Path) -> AsyncIterator[CloudDNSWorld]:
-    made = CloudDNSWorld(tmp_path)
-    await made.start()
-    yield made
-    await made.close()
 
 
 async def test_a_permit_that_ends_while_credentials_are_fetched_sends_nothing(

@@ -48,3 +48,10 @@ def test_the_entries_of_the_suites_exist() -> None:
         path, _, test = entry.partition("::")
         assert (TESTS / path).exists(), f"{entry}: tell suites.py where it is now"
         assert not test or f"def {test.partition('[')[0]}" in (TESTS / path).read_text(), entry
+
+
+def test_the_quick_suite_covers_every_package() -> None:
+    packages = (path.parent.name for path in (TESTS.parent / "failover").glob("*/__init__.py"))
+    for package in set(packages) - {"shipped"}:
+        files = (str(path.relative_to(TESTS)) for path in (TESTS / package).rglob("test_*.py"))
+        assert any(suite_of(file, needs_server=False) is Suite.QUICK for file in files), package

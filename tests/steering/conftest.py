@@ -5,25 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.dnszones.conftest import ministack, only_loopback  # noqa: F401
+from tests.dnszones.conftest import clouddns, ministack, only_loopback, route53  # noqa: F401
 from tests.dnszones.ministack import MinistackWorld
-from tests.dnszones.worlds import CloudDNSWorld, Route53World
-
-
-@pytest.fixture
-async def route53(tmp_path: Path) -> AsyncIterator[Route53World]:
-    world = Route53World(tmp_path)
-    await world.start()
-    yield world
-    await world.close()
-
-
-@pytest.fixture
-async def clouddns(tmp_path: Path) -> AsyncIterator[CloudDNSWorld]:
-    world = CloudDNSWorld(tmp_path)
-    await world.start()
-    yield world
-    await world.close()
+from tests.dnszones.worlds import Route53World
 
 
 @pytest.fixture(params=["stand-in", "ministack"])
