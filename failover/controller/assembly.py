@@ -104,14 +104,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     def status() -> Status:
         return controller.status()
 
-    vantage = OwnVantage(
-        ports,
-        observed,
-        context.report_defect,
-        meters=pace.meters_its_loop,
-        chosen=host.vantage,
-        first_readings=lambda: context.observed.first_readings,
-    )
+    vantage = OwnVantage(context, observed, meters=pace.meters_its_loop, chosen=host.vantage)
     in_force: ActivePolicy = ActivePolicy(context, host.source, vantage, host.open_targets)
     _connect(context, in_force, alone=alone)
     context.own_vantage = lambda: vantage.name

@@ -3,14 +3,14 @@
 import asyncio
 from collections.abc import Callable
 
-from failover.controller.ports import Ports
+from failover.controller.state.context import Context
 from failover.model.ids import VantageName
 from failover.model.kept_connections import KeptOrder
 from failover.model.observation import Observation, ProbeDefinition, VantageReport
 from failover.model.policy import Policy, VantageEntry
 from failover.probes.cadence import ProbeRunner
 from failover.probes.references import SelfCheck
-from failover.supervision import Report, start_task
+from failover.supervision import start_task
 
 SMALL_FLEET = 10
 """With more clusters, probes give way until each was read once: no failover can be planned without the inventories."""
@@ -23,18 +23,10 @@ class OwnVantage:
     """
 
     def __init__(
-        self,
-        ports: Ports,
-        sink: Callable[[Observation, float], None],
-        report: Report,
-        *,
-        meters: bool,
-        chosen: str,
-        first_readings: Callable[[], int],
+        self, context: Context, sink: Callable[[Observation, float], None], *, meters: bool, chosen: str
     ) -> None:
-        self._first_readings = first_readings
-        self._report = report
-        self._ports, self._sink, self._meters = ports, sink, meters
+        self._observed, self._report = context.observed, context.report_defect
+        self._ports, self._sink, self._meters = context.ports, sink, meters
         self.name = VantageName("")
         self._chosen = chosen
         self._probing: ProbeRunner | None = None
@@ -85,7 +77,9 @@ class OwnVantage:
                 jitter=policy.fleet.timing.jitter,
                 meter=self._meters,
                 report=self._report,
-                gives_way=lambda: self._first_readings() > 0 and len(self._ports.clusters) > SMALL_FLEET,
+                gives_way=lambda: (
+                    len(self._ports.clusters) > SMALL_FLEET and self._observed.first_readings > 0
+                ),
             )
         self._probing.update(definitions, policy.generation)
         self._check_myself(policy, mine)

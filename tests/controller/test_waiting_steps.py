@@ -171,7 +171,7 @@ def test_a_lease_that_is_lost_while_a_zone_is_read_is_no_defect(monkeypatch: pyt
             return found
 
         zone.read = losing
-        monkeypatch.setattr(record_steps, "JUST_READ_S", -1.0)
+        monkeypatch.setattr(record_steps, "PLANNED_FROM_S", -1.0)
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: lost, seconds=60)
         await fleet.until(

@@ -219,7 +219,9 @@ def test_a_person_who_finds_nothing_to_abort_aborts_the_next_move() -> None:
     killed = ScheduledFault(number=0, fault="region-killed", at=30.0, seconds=100.0)
     asked = ScheduledFault(number=2, fault="abort", at=10.0, seconds=115.0)
     aborted = 0
-    for seed in range(1, 5):
+    for seed in range(1, 30):  # a move may be over before the person reacts
+        if aborted and seed > 4:
+            break
         played = play(seed, [asked, killed], shape=SHAPES["small"], tell=True)
         assert played.violations == []
         spoken = [line for line in played.lines if " person abort " in line and "a test" in line]

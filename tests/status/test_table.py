@@ -16,7 +16,15 @@ from failover.status.of_fleet import VERDICT_CODES
 from failover.status.table import NOTICES, TABLE, UNLISTED
 
 ROOT = Path(__file__).parents[2]
-CONSTRUCTORS = ("Condition.of", "Condition", "Cause", "AccessWarning", "_Found", "Finding", "Difference")
+CONSTRUCTORS = (
+    "Condition.of",
+    "Condition",
+    "Cause",
+    "AccessWarning",
+    "_Found",
+    "DatabaseFinding",
+    "Difference",
+)
 """Calls whose first argument, or `code=`, becomes the code of a condition. So do `difference()` and `notice()`."""
 PACKAGES = (
     "cli",
@@ -29,7 +37,6 @@ PACKAGES = (
     "status",
     "web",
 )
-"""Not all of `planner`: placement has a `Finding` of its own, which explains a plan and is no condition."""
 COMPUTED = {
     *(kind.lower().replace("_", "-") for kind in VerdictKind if kind is not VerdictKind.HEALTHY),
     *VERDICT_CODES.values(),
@@ -124,7 +131,7 @@ def test_alerts_and_database_findings_that_always_page_have_that_severity() -> N
     paging = {
         one.code
         for one in raised()
-        if one.constructor in ("_Found", "Finding")
+        if one.constructor in ("_Found", "DatabaseFinding")
         and any(ast.unparse(one.keywords[key]) == "True" for key in ("page", "pages") if key in one.keywords)
     }
     assert paging >= {"frozen", "no-writer"}
