@@ -44,7 +44,7 @@ from failover.model.databases import Database, DatabaseMember, Driver
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
 from failover.model.notifier import Notifier, NotifierType
 from failover.model.records import CAPABILITIES
-from failover.model.zones import NameServer, Zone
+from failover.model.zones import Zone, ZoneServer
 from failover.notifiers.sender import NetworkSender
 from failover.policy.cron import zone_of
 
@@ -90,7 +90,7 @@ def source_of(adapter: object) -> Path:
 
 def open_adapter(provider: str, credentials: str) -> Any:
     """The adapter of a zone with these credentials, or the vendor's part of it for a switch."""
-    file, server = private_file(provider, credentials), NameServer(address="192.0.2.1")
+    file, server = private_file(provider, credentials), ZoneServer(address="192.0.2.1")
     zone = Zone(
         name=ZoneName(provider),
         apex="example.invalid.",
