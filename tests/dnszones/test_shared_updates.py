@@ -7,8 +7,9 @@ import dns.rcode
 import dns.update
 import pytest
 
+from failover.dnszones.rate_budget import urgently
 from failover.dnszones.rfc2136.shared_updates import SharedUpdates
-from failover.model.errors import OutcomeUnknown
+from failover.model.errors import LocalFault, OutcomeUnknown
 from failover.model.ids import ApplicationName
 from failover.model.ports import DNSZone
 from failover.model.records import RecordSet
@@ -66,7 +67,8 @@ async def test_a_wrong_answer_for_one_name_does_not_fail_the_read_back_of_others
     await create_all(zone, wanted)
     await until_effective(zone, *wanted)
     await lab.outside("app-1", "A", 60, WEST)
-    answers = await asyncio.gather(*(zone.verify([name]) for name in wanted))
+    with urgently():
+        answers = await asyncio.gather(*(zone.verify([name]) for name in wanted))
     assert [servers[0].matches for servers in answers] == [True, False, True]
 
 
@@ -84,3 +86,25 @@ async def test_a_message_that_may_have_been_applied_is_sent_once(answer: dns.rco
     exchanges = (updates.exchange(dns.update.UpdateMessage("example.test")) for _ in range(3))
     assert await asyncio.gather(*exchanges, return_exceptions=True) == [answer] * 3
     assert len(sent) == 1
+
+
+@pytest.mark.parametrize(
+    ("answer", "attempts"),
+    [(dns.rcode.NOTAUTH, 1), (LocalFault("BADKEY", target="zone"), 1), (dns.rcode.SERVFAIL, 2)],
+)
+async def test_a_name_that_the_server_never_takes_stops_no_other(
+    answer: dns.rcode.Rcode | Exception, attempts: int
+) -> None:
+    async def send(message: dns.update.UpdateMessage, _: object) -> dns.rcode.Rcode:
+        if "denied" not in message.to_text():
+            return dns.rcode.NOERROR
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
+    updates, messages = SharedUpdates(send), [dns.update.UpdateMessage("example.test") for _ in range(3)]
+    for message, name in zip(messages, ("shop", "denied", "blog"), strict=True):
+        message.add(name, 60, "A", EAST)
+    for _ in range(attempts):
+        results = await asyncio.gather(*map(updates.exchange, messages), return_exceptions=True)
+    assert results == [dns.rcode.NOERROR, answer, dns.rcode.NOERROR]

@@ -22,6 +22,8 @@ BUSY_S = 0.1
 """How long a plan waits for the inventories of clusters that a preparation is changing."""
 LEAD_S = 1.3
 """The time for planning before the verdict."""
+EARLY_WORKLOADS_MAX = 500
+"""A larger plan takes longer than `LEAD_S`."""
 LATE_S = 1.5
 """If the verdict comes later than expected by more than this, the controller plans again."""
 ZONE_FRESH_S = 0.3
@@ -67,15 +69,25 @@ class OutagePlanner:
             ):
                 start.zones_read_mono = inf
                 self._zone_reader.start([partial(self._read_early, start, zones)])
-        unsent = any(
-            not run.steps[step.id].attempts
-            for run in context.open_runs()
-            if run.plan.prepares
-            for step in run.plan.scales
-        )
-        if unsent or (start.early is not None and start.outage == outage):
-            return []  # each further change by a preparation would outdate the plan
+        if (start.early is not None and start.outage == outage) or not self._may_plan_early():
+            return []
         return [partial(self._plan_early, start, outage)]
+
+    def _may_plan_early(self) -> bool:
+        """False if the decision might have to wait for the early plan, or if a preparation's next change would outdate it."""
+        context = self._context
+        return not (
+            sum(len(application.workloads) for application in context.policy.applications)
+            > EARLY_WORKLOADS_MAX
+            or (not context.history.preparations and context.observed.behind(context.changes.latest()))
+            or self._preparation.clusters_with_unread_workloads()
+            or any(
+                not run.steps[step.id].attempts
+                for run in context.open_runs()
+                if run.plan.prepares
+                for step in run.plan.scales
+            )
+        )
 
     async def _read_early(self, start: _HeadStart, zones: list[ZoneName]) -> None:
         await self._context.observed.refresh(self._context.policy, (), zones)

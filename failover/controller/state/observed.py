@@ -426,12 +426,15 @@ class ObservedFleet:
         `changed`: when we last changed each target (monotonic seconds). A cluster that does not answer in time keeps its
         inventory.
         """
-        behind = [
-            name for name, seen in self.inventories.items() if changed.get(name, NEVER) >= seen.taken_mono
-        ]
         with suppress(TimeoutError):
             async with asyncio.timeout(within_s):
-                await self.refresh(policy, behind, ())
+                await self.refresh(policy, self.behind(changed), ())
+
+    def behind(self, changed: Mapping[str, float]) -> list[ClusterName]:
+        """The clusters that were changed after their last inventory."""
+        return [
+            name for name, seen in self.inventories.items() if changed.get(name, NEVER) >= seen.taken_mono
+        ]
 
     def cron_job(self, cluster: ClusterName, ref: ObjectRef) -> CronJobState | None:
         """As last read; None if it never was."""

@@ -7,16 +7,23 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
 import dns.exception
+import dns.name
 import dns.rcode
 import dns.update
 
 from failover.batching import Batcher
 from failover.dnszones.wire.answers import PRECONDITION_RCODES
-from failover.model.errors import TargetError, Unavailable
+from failover.model.errors import LocalFault, TargetError, Unavailable
 from failover.model.permit import Permit
 
 UPDATES_MAX = 100
-ABOUT_ONE_UPDATE = (*PRECONDITION_RCODES, dns.rcode.REFUSED, dns.rcode.NOTZONE, dns.rcode.FORMERR)
+ABOUT_ONE_UPDATE = (
+    *PRECONDITION_RCODES,
+    dns.rcode.REFUSED,
+    dns.rcode.NOTAUTH,
+    dns.rcode.NOTZONE,
+    dns.rcode.FORMERR,
+)
 """With these answers nothing was changed, and the other updates of the message may succeed without the faulty one."""
 
 PermittedUpdate = tuple[dns.update.UpdateMessage, Permit | None]
@@ -37,6 +44,8 @@ class SharedUpdates:
         lock: asyncio.Lock | None = None,
     ) -> None:
         self._send = send
+        self._suspects: set[dns.name.Name] = set()
+        """The names of a message that got SERVFAIL. Their next updates go alone, because one of them may be the cause."""
         self._batcher = Batcher(self._send_all, size_max=UPDATES_MAX, lock=lock)
 
     async def exchange(
@@ -50,29 +59,29 @@ class SharedUpdates:
 
     async def _send_all(self, updates: Sequence[PermittedUpdate]) -> list[_UpdateResult]:
         """A refused message is halved until the faulty update is alone. One that may have been applied is never sent again."""
-        if not _overlap(updates):
+        names = [name for message, _ in updates for name in _names(message)]
+        # Two updates of one name would both pass a prerequisite that only the first may pass.
+        if len(updates) == 1 or len(set(names) - self._suspects) == len(names):
             result: _UpdateResult
             try:
                 result = await self._send(_joined(updates), [permit for _, permit in updates if permit])
             except (TargetError, dns.exception.TooBig) as error:
                 result = error
-            divisible = result in ABOUT_ONE_UPDATE or isinstance(result, PermitExpired | dns.exception.TooBig)
+            if result == dns.rcode.SERVFAIL:
+                self._suspects.update(names)
+            elif self._suspects:
+                self._suspects.difference_update(names)
+            # Knot reports a name outside the key's ACL as a bad key, which is a LocalFault.
+            unapplied = isinstance(result, PermitExpired | LocalFault | dns.exception.TooBig)
+            divisible = unapplied or result in ABOUT_ONE_UPDATE
             if len(updates) == 1 or not divisible:
                 return [result] * len(updates)
         half = len(updates) // 2
         return [*await self._send_all(updates[:half]), *await self._send_all(updates[half:])]
 
 
-def _overlap(updates: Sequence[PermittedUpdate]) -> bool:
-    """Whether two updates concern one name. In one message, both would pass a prerequisite that only the first may pass."""
-    if len(updates) == 1:
-        return False
-    names = [
-        name
-        for message, _ in updates
-        for name in {rrset.name for rrset in (*message.prerequisite, *message.update)}
-    ]
-    return len(set(names)) < len(names)
+def _names(message: dns.update.UpdateMessage) -> set[dns.name.Name]:
+    return {rrset.name for rrset in (*message.prerequisite, *message.update)}
 
 
 def _joined(updates: Sequence[PermittedUpdate]) -> dns.update.UpdateMessage:

@@ -19,6 +19,7 @@ from failover.batching import Batcher
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import HINTS
 from failover.dnszones.change_rules import refuse_unsafe_change
+from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.authoritative import serial_before, verify_server
 from failover.dnszones.readback.delegated_servers import PublishedServers
 from failover.dnszones.readback.delegation import TYPES
@@ -165,6 +166,8 @@ class RFC2136Zone(ZoneAdapter):
         If that is unknown, after a restart or a change of leader, the primary's present serial counts. A dead primary
         does not keep the others from being asked.
         """
+        if not is_urgent():  # a periodic check may wait for the delegation, and no run may wait with it
+            return await self._verify(record_sets)
         return await self._verifications.submit(record_sets)
 
     async def _verify_all(self, changes: Sequence[Sequence[RecordSet]]) -> list[tuple[ServerAnswer, ...]]:

@@ -25,7 +25,9 @@ class EarlyPlan:
     def changed_input(self, snapshot: Snapshot, policy: Policy) -> str:
         """Names the first reason to plan again, or returns "". More replicas may have become ready meanwhile: the run waits for just that."""
         before = self.snapshot
-        if not _is_plain(self.plan):
+        if not _is_plain(self.plan) or any(
+            state.writer in self.plan.sources for state in snapshot.databases.values()
+        ):
             return "the plan depends on the latest capacity or on a database"
         if policy is not self.policy:
             return "the policy has changed"
