@@ -30,6 +30,7 @@ class _Repair(AutomationJob[ZoneName]):
 
     members_only: bool
     reason: str
+    starts_at_once = False  # people must learn of the edit that the repair undoes
 
     async def plan(self, zone: ZoneName) -> Proposal:
         context = self.context

@@ -38,6 +38,9 @@ class Proposal:
 class AutomationJob(ABC, Generic[Work]):
     """One kind of run that automation opens, such as the repair of a zone. `Work` is what one run is about, such as that zone."""
 
+    starts_at_once = True
+    """If not, the run starts with the next tick, after the status has shown its cause."""
+
     def __init__(self, context: Context, attempts: Attempts) -> None:
         self.context, self.attempts = context, attempts
 
@@ -117,7 +120,8 @@ class JobRunner:
             job.refused(work, error.refusals)
         else:
             job.attempts.note_run(job.keys(work))
-            self._on_opened()
+            if job.starts_at_once:
+                self._on_opened()
 
 
 async def _in_turn(due: Sequence[DueWork]) -> None:
