@@ -54,6 +54,7 @@ class AutomationLoop:
         self.context, self.reconsider_s = context, pace.reconsider_s
         self.recommendations: dict[str, Plan] = {}
         self._considered: dict[str, tuple[object, float]] = {}
+        self._answered: set[str] = set()
         self._on_opened, self._dns_first_until = on_opened, -inf
         self._finder, self._runner = OutageFinder(context), JobRunner(context, on_opened)
         self._preparation = Preparation(context)
@@ -74,6 +75,7 @@ class AutomationLoop:
             return
         cases = self._finder.find(context.judgement)
         current = {case.key for case in cases}
+        self._answered &= current
         for key in [key for key in context.refusals if key not in current]:
             del context.refusals[key]
             self.recommendations.pop(key, None)
@@ -185,7 +187,10 @@ class AutomationLoop:
             return
         for part, approved in self._by_mode(plan):
             await open_on_verdicts(context, part, approved=approved)
-            self._on_opened()
+            # A later run may undo a person's edit. It starts with the next tick, after the status has shown that edit.
+            if case.key not in self._answered:
+                self._answered.add(case.key)
+                self._on_opened()
 
     async def _replicas_still_pending(self, plan: Plan) -> bool:
         """Whether the replicas that the plan releases are still pending, by a new inventory. If not, the plan is made anew."""
