@@ -76,6 +76,7 @@ class ScriptedProber:
 class Bench:
     clock: VirtualClock = field(default_factory=VirtualClock)
     seed: int = 1
+    gives_way: bool = False
     kept: list[tuple[Observation, float]] = field(default_factory=list)
     prober: ScriptedProber = field(init=False)
     runner: ProbeRunner = field(init=False)
@@ -89,6 +90,7 @@ class Bench:
             clock=self.clock,
             source_of_random=random.Random(self.seed),
             sink=lambda observation, ended: self.kept.append((observation, ended)),
+            gives_way=lambda: self.gives_way,
         )
 
     def of(self, cluster: str) -> list[Observation]:
@@ -363,3 +365,22 @@ def test_only_in_an_outage_a_request_by_name_follows_the_expiry_of_the_dns_answe
         assert min(gaps) >= 4.5
     else:
         assert (max(delays) <= 1.0, min(gaps) >= 1.0 - 1e-6) == (True, True)
+
+
+@pytest.mark.parametrize(("gives_way", "at_once"), [(False, len(CLUSTERS)), (True, 1)])
+def test_probes_that_give_way_start_one_in_each_turn_of_a_busy_loop(gives_way: bool, at_once: int) -> None:
+    async def story() -> list[int]:
+        bench = Bench(gives_way=gives_way)
+        bench.runner.update([asking(name) for name in CLUSTERS], "g1")
+        await asyncio.sleep(0)
+        stall(bench.clock, 1.0)
+        started = [0]
+        for _ in range(5 * len(CLUSTERS)):
+            await asyncio.sleep(0)
+            started.append(len(bench.prober.began))
+        bench.runner.stop()
+        return started
+
+    started = run_virtual(story())
+    assert started[-1] == len(CLUSTERS)
+    assert max(after - before for before, after in itertools.pairwise(started)) == at_once
