@@ -74,7 +74,7 @@ def held(history: History, now_mono: float) -> bool:
 
 def release(history: History) -> History:
     """Ends the hold-down on an operator's `ack` and forgets past changes. The next hold-down is still longer."""
-    return replace(history, hold_until=None, turns=())
+    return replace(history, hold_until=None, turns=(), acknowledged=True)
 
 
 def _hold(history: History, timing: Timing, now_mono: float) -> History:
@@ -89,6 +89,7 @@ def _hold(history: History, timing: Timing, now_mono: float) -> History:
         hold_until=until if history.hold_until is None else max(history.hold_until, until),
         escalations=escalations,
         last_hold=now_mono,
+        acknowledged=False,
     )
 
 

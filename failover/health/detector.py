@@ -220,7 +220,11 @@ def _judge_cluster(
         kind = _kind(round_, subject, before, data, control)
         failing = kind is not VerdictKind.HEALTHY and (_has_failed(data) or control.first_failure is not None)
         history = note_verdict(before, kind, timing, now_mono, failing=failing)
-        if subject.application is None and subject.cluster in round_.intermittent:
+        if (
+            subject.application is None
+            and subject.cluster in round_.intermittent
+            and (not history.acknowledged or _has_failed(data))
+        ):
             history = hold_down(history, timing, now_mono)
         histories[subject] = history
         verdict = _verdict(round_, subject, kind, history, data, control, (data_clock, control_clock))

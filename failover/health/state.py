@@ -48,6 +48,8 @@ class History:
     last_hold: float | None = None
     healthy: tuple[float, float] | None = None
     """From when until when it was HEALTHY, before a time without a verdict in which no probe has failed."""
+    acknowledged: bool = False
+    """Whether a person has ended the last hold-down with `ack`. Only a new failure starts another."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -50,7 +50,9 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
         lasting |= cluster in long_empty
         moving = outage is not None and outage.run is not None and outage.run["state"] in OPEN
         own = outage is None or (outage.run is not None and not moving and not status["refusals"])
-        sentence = first["sentence"] + (f"; likewise {counted(len(others), 'more name')}" if others else "")
+        sentence = first["sentence"] + (
+            f"; clients are also sent there by {counted(len(others), 'more DNS name')}" if others else ""
+        )
         yield Condition.of(
             "dead-address",
             cluster,

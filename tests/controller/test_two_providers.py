@@ -19,6 +19,7 @@ from failover.model.records import CAPABILITIES, Quota, RecordSet, RecordType, Z
 from failover.model.verdict import VerdictKind
 from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZoneServer
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
+from tests.controller.test_verdict_to_dns import before_verdict
 from tests.support.policies import NAME, WEB, policy, with_others
 from tests.support.twin_fleet import TwinFleet
 
@@ -356,6 +357,38 @@ def test_a_zone_that_answers_again_does_not_wait_for_the_pods_of_another_applica
             server.stopped = False
         await fleet.until(lambda: len(fleet.addresses(SECOND, other)) == 2, seconds=90)
         assert not next(one for one in runs(fleet) if one.id == first).state.final
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_repair_does_not_restore_an_address_that_a_person_removed_before_the_evacuation() -> None:
+    async def story() -> None:
+        fleet = await started(two_zones(repair=True))
+        everywhere = fleet.addresses(SECOND, NAME)
+
+        async def carry_out(kind: str, **more: Any) -> None:
+            await fleet.controller.command(
+                {**PERSON, "verb": "start", "kind": kind, "domain": "region/north", **more}
+            )
+            await fleet.until(lambda: runs(fleet)[-1].state is RunState.DONE, seconds=900)
+
+        await carry_out("drain")
+        await carry_out("failback", overrides=["not-stable"])
+        await fleet.clock.sleep(30)
+        fleet.kill_cluster("north-1")
+        await before_verdict(fleet, 0.6)
+        for zone in fleet.zones.values():
+            zone.set_records(RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=everywhere[1:]))
+        await fleet.clock.sleep(60)
+        evacuation = runs(fleet)[-1].plan
+        assert (evacuation.run_kind, evacuation.applications[0].records) == (RunKind.EVACUATION, ())
+        fleet.revive_cluster("north-1")
+        await fleet.clock.sleep(120)
+        assert fleet.addresses(SECOND, NAME) == everywhere[1:]
+        assert not any(zone["drift"] for zone in fleet.controller.status()["zones"])
+        await carry_out("failback", overrides=["not-stable"])
+        assert fleet.addresses(SECOND, NAME) == everywhere
         await fleet.stop()
 
     run_virtual(story())

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.health import restart_warm_up
+from failover.health import release_hold_down, restart_warm_up
 from failover.health.failing_share import SLOTS, note_probe
 from failover.model.ids import VantageName
 from failover.model.observation import Outcome
@@ -233,3 +233,15 @@ def test_a_series_that_began_late_has_no_answers_from_before() -> None:
         first, replace(refused, outcome=Outcome.OK), 1700.0, began=900.0, after_success=False, interval_s=5.0
     )
     assert again is None
+
+
+def test_an_ack_ends_the_hold_down_until_the_next_failure() -> None:
+    world = a_world()
+    flap(world, times=13)
+    assert world.judgement.of_cluster("north-1").hold_down_until is not None
+    world.state = release_hold_down(world.state, None)
+    world.run(4)
+    assert found(world.judgement) == ["north-1"]
+    assert world.judgement.of_cluster("north-1").hold_down_until is None
+    flap(world)
+    assert world.judgement.of_cluster("north-1").hold_down_until is not None

@@ -6,10 +6,11 @@ Differences are reported. Only a repair changes them.
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cache, partial
 
 from failover.controller.state.context import Context
 from failover.execution.guards.owned_names import not_ours
-from failover.execution.runs.displaced import written_records
+from failover.execution.runs.displaced import moved_away, written_records
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ZoneName
 from failover.model.journal import Run
@@ -18,6 +19,7 @@ from failover.model.policy import Policy
 from failover.model.records import OwnedName, RecordChange, RecordSet, ZoneState
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import published_values
+from failover.planner.records.expected import expected_set
 
 DRIFT_EVERY_S = 20.0
 """Longer than a zone takes to be read again: an edit that somebody undoes at once is not reported."""
@@ -33,6 +35,7 @@ def drifted(
     runs = tuple(runs)
     moving = {name for run in runs if not run.state.final for name in run.applications}
     wanted = {item.key: item for item in written_records(runs)}
+    away = cache(partial(moved_away, runs))
     found: dict[ZoneName, tuple[str, ...]] = {}
     for application in policy.applications:
         if application.name in moving:
@@ -42,6 +45,10 @@ def drifted(
             if state is not None:
                 held = state.find(absolute_name(name.name), name.record_type)
                 intended = wanted.get((absolute_name(name.name), name.record_type.value))
+                if intended is not None and not intended.same_data(held):
+                    copies = (zone.find(intended.name, name.record_type) for zone in zones.values())
+                    at_providers = [record for record in copies if record is not None]
+                    intended = expected_set(intended, at_providers, policy.fleet, application.name, away())
                 said = (
                     f"{sentence} ({application.name}; `failover dns plan {name.zone}`)"
                     for sentence in _of(name, held, intended)

@@ -162,6 +162,6 @@ def _patience(
             "retry-later",
             f"{counted(len(troubled), 'run')} for {', '.join(sorted(regions))} failed in the last hour; "
             f"automation tries again in {left:.0f} s. `failover evacuate` does not wait for that, "
-            "but fails in the same way until the cause is removed",
+            "but fails in the same way if the cause persists",
             *(item.id for item in troubled),
         )

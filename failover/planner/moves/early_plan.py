@@ -39,7 +39,7 @@ class EarlyPlan:
         ):
             return "a check of an application has changed"
         if _records(before) != _records(snapshot):
-            return "a DNS record has changed"
+            return "a DNS record has changed, or its zone could not be read"
         if _fresh_clusters(before, policy) != _fresh_clusters(snapshot, policy) or not all(
             map(_inventory_holds, before.inventories, snapshot.inventories)
         ):

@@ -22,6 +22,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.intended.members import intended_set, switched_off_again
 from failover.planner.intended.names import Duties, Duty, duties_of, intended_values
 from failover.planner.moves.losses import is_single_writer
+from failover.planner.records.expected import expected_set
 from failover.planner.records.record_changes import (
     current_set,
     is_ours,
@@ -126,7 +127,7 @@ def _repairs(
 ) -> tuple[tuple[RecordChange, ...], list[str]]:
     changes, notes = [], []
     for name in names:
-        held, wanted = current_set(fleet, name), _decided(fleet, name)
+        held, wanted = current_set(fleet, name), _decided(fleet, application, name)
         if refusal := unwritable(fleet, application.name, name):
             notes.append(refusal.sentence)
             continue
@@ -220,11 +221,18 @@ def _as_intended(
     return written if values == values_of(name, written) else record_set(name, values)
 
 
-def _decided(fleet: FleetView, name: DNSName) -> RecordSet | None:
+def _decided(fleet: FleetView, application: Application, name: DNSName) -> RecordSet | None:
     """The content that was written last, with the policy's TTL; None if neither a run nor another provider tells."""
     key = (absolute_name(name.name), name.record_type.value)
     written = next((item for item in fleet.snapshot.written if item.key == key), None)
-    if written is None:
+    if written is not None:
+        at_providers = [
+            found for zone in fleet.zones if (found := fleet.record_sets.get((zone, *key))) is not None
+        ]
+        written = expected_set(
+            written, at_providers, fleet.policy.fleet, application.name, fleet.snapshot.away
+        )
+    else:
         written = next(
             (
                 item
