@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 
 from failover.model.codec import digest
 from failover.model.notifier import MessageEvent, Notifier
-from failover.paging.topics import NEWS, Topic
+from failover.paging.topics import INCIDENT, NEWS, Topic
 
 GIVE_UP_AFTER = timedelta(hours=24)
 """From the end of a thread."""
@@ -116,7 +116,10 @@ class Outbox:
 
 
 def _in_order(threads: Collection[Thread]) -> tuple[Thread, ...]:
-    return tuple(sorted(threads, key=lambda one: (one.began, one.topic.key)))
+    """Oldest first. An incident comes before the alerts that began with it, such as a request for approval."""
+    return tuple(
+        sorted(threads, key=lambda thread: (thread.began, thread.topic.code != INCIDENT, thread.topic.key))
+    )
 
 
 def fingerprint(thread: Thread) -> str:

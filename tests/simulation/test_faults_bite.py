@@ -264,7 +264,7 @@ def test_a_write_that_is_not_answered_may_have_taken_effect(kind: str) -> None:
 
 def test_moves_come_to_their_end_over_writes_that_are_not_answered() -> None:
     kind, told, evacuations = "api-fails-at-changes", "", 0
-    for seed in range(1, 4):
+    for seed in range(1, 6):
         broken = ScheduledFault(number=0, fault=kind, at=26.0, seconds=150.0)
         lost = ScheduledFault(
             number=1, fault=("region-killed", "region-silent")[seed % 2], at=30.0, seconds=90.0

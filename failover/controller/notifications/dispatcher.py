@@ -96,6 +96,8 @@ class Dispatcher:
         self._seen_at = self._speaks_since = self._warmed_up_at = float("-inf")
         self._role: object = None
         self._task: asyncio.Task[None] | None = None
+        self._lost: set[str] = set()
+        self._extra_turn: asyncio.Task[None] | None = None
         self.unled = ""
 
     def observe(self, status: Status, conditions: Sequence[Condition]) -> None:
@@ -103,6 +105,15 @@ class Dispatcher:
         if self._sender is not None and (self._context.policy.notifiers or self._task is not None):
             self._seen, self._seen_at = (status, conditions), self._context.now().mono
             self._task = self._task or start_task(self._run, self._context.report_defect, restart=True)
+            before, self._lost = self._lost, {row["name"] for row in status["clusters"] if row["confirmed"]}
+            if self._lost - before:  # this status may have waited for the DNS changes already
+                self._extra_turn = start_task(self._turn_now, self._context.report_defect)
+
+    async def _turn_now(self) -> None:
+        """The first turn stores the new page, and the second sends it."""
+        self._turn()
+        await self._kept.wait_for_store()
+        self._turn()
 
     async def _run(self) -> None:
         while True:
@@ -216,7 +227,7 @@ class Dispatcher:
 
     async def stop(self) -> None:
         tasks = [task for courier in self._couriers.values() for task in courier.cancel()]
-        tasks += [self._task] if self._task is not None and self._task.cancel() else []
+        tasks += [task for task in (self._task, self._extra_turn) if task is not None and task.cancel()]
         await asyncio.gather(*tasks, return_exceptions=True)
         if self._isolation is not None:
             await self._isolation.stop()

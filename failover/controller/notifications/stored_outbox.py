@@ -84,6 +84,11 @@ class StoredOutbox:
             self._began = self._context.now().mono
             self._task = start_task(self._synchronise, self._context.report_defect)
 
+    async def wait_for_store(self) -> None:
+        """Waits for the save that is under way, for `PATIENCE_S` at most."""
+        if self._task is not None:
+            await asyncio.wait([self._task], timeout=PATIENCE_S)
+
     async def _synchronise(self) -> None:
         store = self._context.ports.store
         try:

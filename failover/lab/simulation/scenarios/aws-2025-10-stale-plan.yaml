@@ -11,7 +11,7 @@ does: |
   finishes the run, and the frozen one wakes up with an expired permit. Nothing is ever cleaned up, and no record set
   becomes empty.
 policy: {per-hour: 4, per-day: 8}
-seed: 3
+seed: 4
 timeline:
   - {at: 1, fault: next-update-held-back, lasts: 230}
   - {at: 5, fault: region-killed, of: [west], lasts: 90}
