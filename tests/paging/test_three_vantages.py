@@ -153,11 +153,17 @@ def test_new_leaders_do_not_restart_the_wait_for_a_resolution() -> None:
         await lose_north(fleet)
         fleet.revive_cluster("north-1")
         await fleet.until(lambda: "Only from" in "".join(offered(fleet)[1]), seconds=90, step=1)
+
+        def is_resolved() -> bool:
+            fleet.controller.conditions.fresh_status()  # in virtual time, this would wait for up to 15 s
+            return not fleet.receivers.open
+
+        assert not is_resolved()
         for _ in range(2):
             await fleet.clock.sleep(100)
             await fleet.crash()
             fleet.boot()
-        assert await fleet.until(lambda: not fleet.receivers.open, seconds=110, step=1) > 60
+        assert await fleet.until(is_resolved, seconds=110, step=1) > 60
         assert fired(fleet, "pager") == fired(fleet, "chat") == [INCIDENT]
         await fleet.stop()
 
