@@ -33,7 +33,7 @@ LONG = (
     "real/test_keda.py",
     "real/test_rollouts_and_cron_jobs.py",
     "docs/",
-    "docs/test_pages.py::test_what_is_looked_up[docs/simulation.md]",
+    "docs/test_pages.py::test_what_is_looked_up[docs/development/simulation.md]",
     "etcd/test_fitness.py",
     "etcd/test_pages_with_three_controllers.py",
     "etcd/test_two_teams.py",

@@ -1,4 +1,4 @@
-"""The documents of a policy directory. Field descriptions become the JSON Schema and docs/policy.md."""
+"""The documents of a policy directory. Field descriptions become the JSON Schema and docs/reference/policy.md."""
 
 from typing import Annotated, Any, Literal
 
@@ -304,7 +304,7 @@ class ApplicationSpec(Document):
     )
     check: bool = Field(
         True,
-        description="Whether vantages check that its clients are served, at each cluster and through DNS (docs/checks.md). "
+        description="Whether vantages check that its clients are served, at each cluster and through DNS (docs/guides/checks.md). "
         "With `false` it is `unverified` and failing requests do not page. A `probe` is still sent.",
     )
     failback_steps: list[Annotated[int, Field(ge=1, le=100)]] = Field(

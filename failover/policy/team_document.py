@@ -41,7 +41,7 @@ HARMLESS_FIELDS = (*MANIFEST_FIELDS, "namespace", "replicas", "together", "failb
 
 
 class TeamDocument(Document):
-    """Lets a team deploy this application from its own repository (docs/teams.md). Only a full administrator changes this field."""
+    """Lets a team deploy this application from its own repository (docs/guides/teams.md). Only a full administrator changes this field."""
 
     namespaces: Annotated[list[Name], Field(min_length=1, max_length=100)] = Field(
         description="Namespaces that the team's objects may be in. The team's pods can read every Secret there."
@@ -64,7 +64,7 @@ class TeamDocument(Document):
         description="Further annotations that the team may set. `*` matches any text, as in `example.com/*`.",
     )
     allow: list[Permission] = Field(
-        [], description="Further permissions for the team's objects. docs/teams.md explains each one."
+        [], description="Further permissions for the team's objects. docs/guides/teams.md explains each one."
     )
 
     def may_set(self, field: str) -> bool:

@@ -91,7 +91,7 @@ def test_one_controller_pulls_no_etcd(policies: Path, capsys: pytest.CaptureFixt
 
 
 def test_the_manual_names_the_charts_image_of_etcd() -> None:
-    assert f"docker://{ETCD} " in (ROOT / "docs/installation.md").read_text()
+    assert f"docker://{ETCD} " in (ROOT / "docs/guides/installation.md").read_text()
 
 
 def test_the_plan_shows_the_addresses_that_it_allows(

@@ -166,7 +166,9 @@ def test_failures_are_reported_everywhere_and_neither_stop_nor_fail_the_drill(
             assert "no request failed" not in said
         assert f"failed requests on kept connections: {figure}" in text
         assert f"<b>{figure}</b>" in page
-        assert all(word in one for word in ("connectionDrain", "docs/connections.md") for one in (text, page))
+        assert all(
+            word in one for word in ("connectionDrain", "docs/guides/connections.md") for one in (text, page)
+        )
         await fleet.until(lambda: all(one.ended for one in fleet.connections), seconds=5)
         assert not fleet.pages()
 

@@ -27,8 +27,8 @@ from tests.support.shop import Shop
 ROOT = Path(__file__).parents[2]
 PAGES = sorted(
     str(path.relative_to(ROOT))
-    for folder in (".", "docs", "runbooks")
-    for path in (ROOT / folder).glob("*.md")
+    for pattern in ("*.md", "docs/**/*.md", "runbooks/*.md")
+    for path in ROOT.glob(pattern)
 )
 NAMES = {
     "vantage/NAME": "vantage/elsewhere",

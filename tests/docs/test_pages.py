@@ -179,7 +179,7 @@ def test_one_application_in_many_clusters(reader: Reader) -> None:
     shop = reader.shop
     written = write_files(shop.lab.policies)
     said = reader.follow(
-        "docs/federation.md",
+        "docs/guides/federation.md",
         before={"failover status -w": lambda: evacuation(shop, "done")},
         ends={"failover diff": (exits.DONE, exits.CHANGES_PENDING)},
     )
@@ -211,7 +211,7 @@ def test_clusters_come_and_go(tmp_path: Path) -> None:
             "failover join CONTEXT": "south-1 is a member",
             "failover unjoin CLUSTER": "west-1 has left the fleet",
         }
-        said = newcomer.follow("docs/clusters.md", names=names, before=died, shows=shows)
+        said = newcomer.follow("docs/guides/clusters.md", names=names, before=died, shows=shows)
         assert [path.name for path in tmp_path.glob("policies/cluster-*")] == ["cluster-south-1.yaml"]
         assert "8 objects are deleted in 2 clusters" in said
         assert "north-1 has left the fleet" in said
@@ -371,7 +371,7 @@ def test_a_vantage_is_cordoned_and_comes_back(reader: Reader) -> None:
 
 def test_a_cluster_takes_replicas_again(reader: Reader) -> None:
     reader.follow(
-        "docs/placement.md",
+        "docs/guides/placement.md",
         before={"failover uncordon": lambda: reader.shop.follow(["failover cordon west-1"])},
         shows={
             "failover explain": "west-1",
@@ -385,7 +385,7 @@ def test_a_cluster_takes_replicas_again(reader: Reader) -> None:
 
 def test_a_zone_that_is_in_order_stays_as_it_is(reader: Reader) -> None:
     reader.follow(
-        "docs/dns.md",
+        "docs/guides/dns.md",
         shows={
             "failover dns repair": "repair of zone/lab-test",
             "failover dns adopt": "adoption of zone/lab-test",
@@ -405,9 +405,9 @@ def test_what_is_looked_up(page: str, reader: Reader) -> None:
 
 
 def test_what_is_looked_up_after_an_installation(reader: Reader) -> None:
-    """The story of docs/clusters.md types `init`."""
+    """The story of docs/guides/clusters.md types `init`."""
     reader.follow(
-        "docs/installation.md", ends=LOOKS, again=False, without=("failover init east west onprem",)
+        "docs/guides/installation.md", ends=LOOKS, again=False, without=("failover init east west onprem",)
     )
 
 
@@ -424,7 +424,7 @@ def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Re
     shows = {"failover rbac --user": "name: alice", "failover vantage-token": "[0-9a-f]{64}"}
     try:
         said = reader.follow(
-            "docs/installation-by-hand.md", names=names, shows=shows, ends=LOOKS, again=False
+            "docs/guides/installation-by-hand.md", names=names, shows=shows, ends=LOOKS, again=False
         )
         token = reader.folder / "elsewhere.token"
         digest = token_digest(token.read_text().strip())

@@ -42,7 +42,7 @@ def test_the_writer_moves_there_and_back(reader: Reader) -> None:
 
     until_the_copy_follows(shop)
     reader.follow(
-        "docs/databases.md",
+        "docs/guides/databases.md",
         before={"failover database switch": before_a_switch},
         shows={"failover database status": "(?s)SAFE UNTIL.*north-1 +writer.*south-1 +copy"},
         ends={"failover survivability": LOOKS[""]},

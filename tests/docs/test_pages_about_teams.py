@@ -1,4 +1,4 @@
-"""docs/teams.md with its own files and commands, and its workflows under actionlint."""
+"""docs/guides/teams.md with its own files and commands, and its workflows under actionlint."""
 
 import re
 import subprocess
@@ -13,7 +13,7 @@ from tests.docs.pages import ROOT, Reader, parse
 from tests.docs.test_pages import reader_beside_a_lab
 from tests.servers.conda import ACTIONLINT
 
-PAGE = "docs/teams.md"
+PAGE = "docs/guides/teams.md"
 FILES = dict(re.findall(r"^```yaml\n# (\S+)\n(.*?)^```$", (ROOT / PAGE).read_text(), re.M | re.S))
 
 

@@ -35,14 +35,14 @@ def test_tutorial(reader: Reader, request: pytest.FixtureRequest) -> None:
 def test_users_and_pushes_then_one_application_in_many_clusters(reader: Reader) -> None:
     shop = reader.shop
     said = reader.follow(
-        "docs/remote.md",
+        "docs/guides/remote.md",
         before={"failover policy rollback": lambda: another_revision(reader)},
         shows={"FAILOVER_CONFIG=on-call.config": "OK: ", "failover policy history": LAB_ADMIN},
     )
     assert "revision 1 is in force" in said
     write_files(reader.folder / "policies")
     said = reader.follow(
-        "docs/federation.md",
+        "docs/guides/federation.md",
         before={
             "failover diff web": lambda: typed(reader, "failover policy push --yes"),
             "failover deploy web --yes": lambda: typed(reader, "failover policy push --yes"),

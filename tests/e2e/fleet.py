@@ -1,4 +1,4 @@
-"""Three regions that serve a shop by HTTPS, with failover installed as docs/installation.md says, and clients."""
+"""Three regions that serve a shop by HTTPS, with failover installed as docs/guides/installation.md says, and clients."""
 
 import json
 import shlex

@@ -1,4 +1,4 @@
-"""Planned work fails no request and pages nobody, with the wait and the recipe of docs/connections.md."""
+"""Planned work fails no request and pages nobody, with the wait and the recipe of docs/guides/connections.md."""
 
 import json
 import time

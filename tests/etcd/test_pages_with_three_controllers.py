@@ -124,7 +124,7 @@ def test_two_regions_are_lost_and_come_back(reader: Reader, pager: StandIns) -> 
         shop.until(lambda _: "no-controller" in pages(pager), 90)
 
     said = reader.follow(
-        "docs/high-availability.md",
+        "docs/guides/high-availability.md",
         before={"failover status -w": evacuated, "failover validate": without_quorum},
         ends={"failover validate": (exits.ERROR,)},
     )

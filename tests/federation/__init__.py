@@ -1,1 +1,1 @@
-"""The session of docs/federation.md, played in the lab or on real control planes, with kubectl as its witness."""
+"""The session of docs/guides/federation.md, played in the lab or on real control planes, with kubectl as its witness."""

@@ -1,4 +1,4 @@
-"""`make federation`: the session of docs/federation.md holds in the lab and on real control planes."""
+"""`make federation`: the session of docs/guides/federation.md holds in the lab and on real control planes."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The table of docs/checks.md: what one answer to an inferred check means."""
+"""The table of docs/guides/checks.md: what one answer to an inferred check means."""
 
 import pytest
 

@@ -59,7 +59,7 @@ class Installation:
         )
 
     def init_and_join(self, options: str = "") -> None:
-        """The first two commands of docs/installation.md."""
+        """The first two commands of docs/guides/installation.md."""
         contexts = " ".join(self.regions)
         self.type(f"failover init {contexts} --fleet prod {options}")
         self.type(f"failover join {contexts} --endpoint {INGRESS_SERVICE}")

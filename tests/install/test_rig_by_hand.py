@@ -1,4 +1,4 @@
-"""The commands of docs/real-nodes.md for work by hand."""
+"""The commands of docs/development/real-nodes.md for work by hand."""
 
 import os
 import subprocess

@@ -113,10 +113,10 @@ def main(arguments: list[str]) -> int:
     if arguments not in ([], ["--check"]):
         sys.stderr.write("usage: python -m tests.project.generated_docs [--check]\n")
         return 64
-    stale = [path for path in sorted(DOCS.glob("*.md")) if filled(path.read_text()) != path.read_text()]
+    stale = [path for path in sorted(DOCS.rglob("*.md")) if filled(path.read_text()) != path.read_text()]
     for path in stale:
         if arguments:
-            sys.stderr.write(f"docs/{path.name} is not current: make schema\n")
+            sys.stderr.write(f"{path.relative_to(DOCS.parent)} is not current: make schema\n")
         else:
             path.write_text(filled(path.read_text()))
     description = DOCS / "openapi.json"

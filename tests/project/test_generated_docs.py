@@ -11,7 +11,7 @@ from failover.policy import load
 from tests.project.generated_docs import DOCS, TABLES, filled
 from tests.project.policy_tables import SCHEMA
 
-PAGES = sorted(DOCS.glob("*.md"))
+PAGES = sorted(DOCS.rglob("*.md"))
 POLICIES = DOCS.parent / "policies"
 
 
@@ -55,7 +55,7 @@ def test_every_policy_field_has_a_description() -> None:
 
 def test_every_invariant_that_is_cited_is_defined() -> None:
     """Each has one line on its page, from I1 to the last."""
-    page = (DOCS / "invariants.md").read_text()
+    page = (DOCS / "development/invariants.md").read_text()
     defined = [int(number) for number in re.findall(r"^\| I(\d+) \| .+\. \|$", page, re.MULTILINE)]
     assert defined == list(range(1, len(defined) + 1))
     for folder in ("failover", "tests", "docs", "runbooks"):
@@ -97,7 +97,9 @@ def test_every_source_file_that_a_page_names_is_there(page: Path) -> None:
 
 def test_the_architecture_page_names_what_the_source_has() -> None:
     """Classes, tables and functions, so that `How to add` does not outlive a renaming."""
-    names = set(re.findall(r"`([A-Z][A-Za-z_]+|_[a-z_]+)`", (DOCS / "architecture.md").read_text()))
+    names = set(
+        re.findall(r"`([A-Z][A-Za-z_]+|_[a-z_]+)`", (DOCS / "development/architecture.md").read_text())
+    )
     source = "\n".join(path.read_text() for path in (DOCS.parent / "failover").rglob("*.py"))
     assert len(names) > 10
     assert {name for name in names if not re.search(rf"\b{name}\b", source)} == set()

@@ -1,4 +1,4 @@
-"""docs/installation-by-hand.md on three real clusters: its commands are typed as they stand, then six things are broken at once."""
+"""docs/guides/installation-by-hand.md on three real clusters: its commands are typed as they stand, then six things are broken at once."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from tests.servers.bind import BindPair, TsigKey
 from tests.servers.kubernetes.controlplane import ControlPlane, running, write_kubeconfig
 from tests.servers.process import Process
 
-PAGE = (Path(__file__).parents[2] / "docs/installation-by-hand.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs/guides/installation-by-hand.md").read_text()
 CLUSTERS = {"north-1": "127.0.1.1", "south-1": "127.0.1.2", "west-1": "127.0.1.3"}
 ZONE = "example.test"
 PATIENCE_S = 240.0

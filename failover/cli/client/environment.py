@@ -56,4 +56,6 @@ def _certificates(given: Mapping[str, str]) -> str:
 
 
 def _unusable(why: str) -> Stop:
-    return Stop(exit_codes.USAGE, f"the environment names no usable controllers: {why}. See docs/remote.md")
+    return Stop(
+        exit_codes.USAGE, f"the environment names no usable controllers: {why}. See docs/guides/remote.md"
+    )

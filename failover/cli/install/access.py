@@ -65,7 +65,7 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
         raise Stop(
             exit_codes.ERROR,
             f"fleet {policy.fleet.name} is installed, and {client.path} has no context for it. Nothing was changed.\n"
-            "  Ask an admin for a client file (`failover user add`), and name it in $FAILOVER_CONFIG. If all are lost: see docs/installation.md",
+            "  Ask an admin for a client file (`failover user add`), and name it in $FAILOVER_CONFIG. If all are lost: see docs/guides/installation.md",
         )
     user = user_with(policy.users, client.context.token) if client.context else None
     if has_store or (user is not None and user.owns_policy):

@@ -1,4 +1,4 @@
-"""Recognises EKS, GKE and AKS, and proposes the values that their vendors document. docs/eks.md, gke.md and aks.md name the sources."""
+"""Recognises EKS, GKE and AKS, and proposes the values that their vendors document. docs/guides/eks.md, gke.md and aks.md name the sources."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field

@@ -11,7 +11,7 @@ from failover.cli.install.survey import Layout, by_site
 
 MIRROR_ETCD = (
     "If the nodes cannot reach its registry, copy the image to one of yours, "
-    "and name the copy by `etcd.image` in --values (docs/installation.md)."
+    "and name the copy by `etcd.image` in --values (docs/guides/installation.md)."
 )
 _LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
 _COMPONENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"

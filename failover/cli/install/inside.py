@@ -16,7 +16,7 @@ WITHIN_S = 8.0
 
 def how_to_open(host: str, for_whom: str = "") -> str:
     """A load balancer of AWS is internal unless its Service says otherwise."""
-    scheme = ", and see that its Service has `aws-load-balancer-scheme: internet-facing` (docs/eks.md)"
+    scheme = ", and see that its Service has `aws-load-balancer-scheme: internet-facing` (docs/guides/eks.md)"
     return f"open that port{for_whom}{scheme if '.elb.' in host else ''}"
 
 

@@ -101,7 +101,7 @@ def _two_sites(place: Place, policy: Policy, contexts: Sequence[str]) -> str:
             f"  Name the witness too: `{command}`."
             if known
             else "  Add a small cluster in a third region, which runs a controller and no application: "
-            f"`failover join CONTEXT --witness`, then `{command}`. See docs/two-regions.md."
+            f"`failover join CONTEXT --witness`, then `{command}`. See docs/guides/two-regions.md."
         )
         + "\n  One context alone gives one controller, which dies with its cluster."
     )

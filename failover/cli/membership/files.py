@@ -12,7 +12,7 @@ from failover.cli.directories import Place
 from failover.kube.capacity.growth import Growth, as_quantities
 from failover.kube.joining.owner import EXTENSIONS
 
-HEADER = "# Written by `failover join`. Change what you like; every field: docs/policy.md\n"
+HEADER = "# Written by `failover join`. Change what you like; every field: docs/reference/policy.md\n"
 ASSUMED = "assumedFree"
 
 

@@ -29,7 +29,7 @@ RunningWorkloads = Mapping[WorkloadRef, Mapping[str, Running]]
 """Each workload, by the clusters that have it."""
 
 FLEET = """\
-# Written by `failover init`. Every field: docs/policy.md
+# Written by `failover init`. Every field: docs/reference/policy.md
 apiVersion: failover/v1alpha1
 kind: Fleet
 metadata:
@@ -165,9 +165,7 @@ def _survey(contexts: list[str], wanted: Joining) -> tuple[RunningWorkloads, Rou
             for one in running:
                 places[one.ref][name_of(context)] = one
         except TargetError as error:
-            sentence = (
-                f"the clusters are members, but no application was written: {error}; see docs/policy.md"
-            )
+            sentence = f"the clusters are members, but no application was written: {error}; see docs/reference/policy.md"
             raise Stop(exit_codes.ERROR, sentence) from None
     return {ref: places[ref] for ref in sorted(places, key=str) if len(places[ref]) > 1}, routes
 
@@ -212,12 +210,12 @@ def probe_text(proposal: ProposedProbe) -> str:
 
     def comments() -> Iterator[str]:
         if proposal.probe is None:
-            yield f"No probe: {some(proposal.findings)}. See docs/checks.md."
+            yield f"No probe: {some(proposal.findings)}. See docs/guides/checks.md."
             return
         if proposal.passes:
             yield f"This probe comes from {proposal.source}. Vantages send it to each cluster's endpoint."
         else:
-            yield f"This probe comes from {proposal.source}. Uncomment it once it passes in every cluster (docs/checks.md)."
+            yield f"This probe comes from {proposal.source}. Uncomment it once it passes in every cluster (docs/guides/checks.md)."
         yield from (f"  {finding}" for finding in map(one_line, proposal.findings))
 
     lines = [f"# {comment}" for comment in comments()]

@@ -82,7 +82,7 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
             raise Stop(
                 exit_codes.ERROR,
                 f"{error}\n  This takes an administrator of the cluster: let one type the same command, or do it by hand "
-                "(docs/installation-by-hand.md, step 3).",
+                "(docs/guides/installation-by-hand.md, step 3).",
             ) from None
         except (TargetError, ValueError) as error:
             raise Stop(exit_codes.ERROR, f"{context} cannot join: {error}") from None

@@ -121,7 +121,7 @@ async def grant_rights(
     if found.fleet and _may_miss_applications(member, result):
         documents = await with_present_rules(cluster, documents)
         member.news.append(
-            "No permission was taken away, because only the controllers know what deployed objects need, and none has answered (docs/remote.md)."
+            "No permission was taken away, because only the controllers know what deployed objects need, and none has answered (docs/guides/remote.md)."
         )
     try:
         member.news += _news_of(await grant(cluster, documents))

@@ -280,7 +280,7 @@ def _what_would_verify(item: ApplicationRow) -> str:
         return "a DNS name under `dns` in its Application, which vantages can request"
     return (
         "requests for its DNS name that pass at each of its clusters. Give the Application a `probe` with a path that "
-        "answers 200, and leave `check` on (docs/checks.md)"
+        "answers 200, and leave `check` on (docs/guides/checks.md)"
     )
 
 

@@ -65,7 +65,7 @@ def applications_to_deploy(
         )
         raise UsageError(f"{missing[0]} has no manifests that can be deployed: {remedy}")
     if not known:
-        raise UsageError("no application has `manifests` in its policy: see docs/federation.md")
+        raise UsageError("no application has `manifests` in its policy: see docs/guides/federation.md")
     return asked or tuple(sorted(known))
 
 

@@ -133,7 +133,7 @@ class TeamCommands:
         if not isinstance(source, StoredPolicySource) or source.bundle is None or source.result is None:
             raise UsageError(
                 "team pushes need the policy in the store, and this controller follows a folder: a full administrator "
-                "must run `failover policy push` first (docs/remote.md)"
+                "must run `failover policy push` first (docs/guides/remote.md)"
             )
         if refusals := list(context.store_space.refusals()):
             raise Refused(refusals)

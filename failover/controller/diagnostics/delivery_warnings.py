@@ -65,7 +65,7 @@ def _sentence(delivery: Delivery, what: str, number: Number) -> str:
     )
     return (
         f"{tool} would put {what} back {when}{unsure}: {_remedy(delivery.tool, source, number)}; the annotation "
-        f'`{REPLICAS_IGNORED}: "true"` on the {number.kind} then ends this warning (docs/gitops.md)'
+        f'`{REPLICAS_IGNORED}: "true"` on the {number.kind} then ends this warning (docs/guides/gitops.md)'
     )
 
 

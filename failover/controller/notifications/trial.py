@@ -31,7 +31,9 @@ async def send_trials(
     """`name`: "" for all notifiers. `hold_s`: between a test and its resolution. Raises UsageError."""
     chosen = [one for one in policy.notifiers if name in ("", one.name)]
     if not policy.notifiers:
-        raise UsageError("the policy has no document of kind Notifier; docs/notifications.md shows some")
+        raise UsageError(
+            "the policy has no document of kind Notifier; docs/guides/notifications.md shows some"
+        )
     if not chosen:
         raise UsageError(unknown("notifier", name, (one.name for one in policy.notifiers)))
     thread = trial_thread(actor, clock.now().wall)

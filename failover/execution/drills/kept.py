@@ -12,7 +12,7 @@ NOT_REPORTED = "no vantage reported a kept connection; older vantages keep none"
 REMEDY = (
     "A client that keeps its connection stays with the ingress after the pods have stopped. Limit the age of connections at the "
     "ingress, and set the Application's `connectionDrain` to more than that age. `failover drain --keep-running` and a Drill with "
-    "`how: traffic` move clients and stop nothing. docs/connections.md has the settings."
+    "`how: traffic` move clients and stop nothing. docs/guides/connections.md has the settings."
 )
 
 

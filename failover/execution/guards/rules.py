@@ -19,7 +19,7 @@ class Firmness(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rule:
-    """One guard. `invariant`: the invariant that it keeps; `about`: one sentence for docs/invariants.md."""
+    """One guard. `invariant`: the invariant that it keeps; `about`: one sentence for docs/development/invariants.md."""
 
     code: str
     invariant: str

@@ -1,4 +1,4 @@
-"""Decides whether one answer to an inferred check is a pass, a failure, or no evidence. docs/checks.md has the table."""
+"""Decides whether one answer to an inferred check is a pass, a failure, or no evidence. docs/guides/checks.md has the table."""
 
 from failover.model.checks import Answer, Certificate
 

@@ -1,4 +1,4 @@
-"""A strict stand-in for the five endpoints of an ARC cluster, after the sources in docs/switches.md. Each is a path of one port.
+"""A strict stand-in for the five endpoints of an ARC cluster, after the sources in docs/guides/switches.md. Each is a path of one port.
 
 Route 53's API is always dead here: a request for it gets no answer.
 """

@@ -1,4 +1,4 @@
-"""A strict fake of one listener of AWS Global Accelerator, after the sources in docs/switches.md."""
+"""A strict fake of one listener of AWS Global Accelerator, after the sources in docs/guides/switches.md."""
 
 import json
 import struct

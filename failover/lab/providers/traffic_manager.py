@@ -1,4 +1,4 @@
-"""A strict stand-in for one profile of Azure Traffic Manager, after the sources in docs/switches.md."""
+"""A strict stand-in for one profile of Azure Traffic Manager, after the sources in docs/guides/switches.md."""
 
 import json
 from collections.abc import Mapping, Sequence

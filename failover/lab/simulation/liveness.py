@@ -146,7 +146,7 @@ def _missing_replicas(
 
 
 def _given_up_by_people(world: SimulatedWorld, ref: WorkloadRef) -> int:
-    """A number that a person sets with kubectl becomes the cluster's baseline (docs/placement.md)."""
+    """A number that a person sets with kubectl becomes the cluster's baseline (docs/guides/placement.md)."""
     numbers = {
         name: number
         for name, cluster in world.clusters.items()

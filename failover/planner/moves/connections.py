@@ -70,7 +70,7 @@ def connection_sentences(plan: Plan) -> list[str]:
         if standbys := sorted({one.cluster for one in starts}):
             sentence += (
                 f". The failback stops the replicas that start in {some(standbys)}. That breaks the connections opened there "
-                "meanwhile, unless the ingress closes them within `connectionDrain` (docs/connections.md)"
+                "meanwhile, unless the ingress closes them within `connectionDrain` (docs/guides/connections.md)"
             )
         return [sentence] if plan.steps else []
     waits, groups = connection_waits(plan), dict[float | None, list[ScaleStep]]()
@@ -95,7 +95,7 @@ def _sentence(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None) -> s
         return (
             f"{stop} after a wait of {exact_duration(wait_s)} for connections to close. Requests on a connection that is still "
             f"open then fail until the client reconnects, so limit the age of connections at the ingress to "
-            f"some seconds less than {exact_duration(wait_s)} (docs/connections.md)"
+            f"some seconds less than {exact_duration(wait_s)} (docs/guides/connections.md)"
         )
     remedy = (
         "limit the age of connections at the ingress, and set `connectionDrain` or --connection-drain above that age"
@@ -104,7 +104,7 @@ def _sentence(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None) -> s
     )
     return (
         f"{stop} without a wait for connections to close. A client that keeps its connection does not see a DNS change, and its "
-        f"requests fail until it reconnects. To avoid that, {remedy} (docs/connections.md)"
+        f"requests fail until it reconnects. To avoid that, {remedy} (docs/guides/connections.md)"
     )
 
 

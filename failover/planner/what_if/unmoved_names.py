@@ -79,7 +79,9 @@ def _without_api(
         if _lies_in(fleet, cluster, member, region) and not (
             member and all(one.watched for one in member.records)
         ):
-            remedy = "`failover validate --live` prints one" if member else "see `prepare` in docs/dns.md"
+            remedy = (
+                "`failover validate --live` prints one" if member else "see `prepare` in docs/guides/dns.md"
+            )
             return (
                 f"the loss of {region} can take Route 53's API along, and no health check of Route 53 would then take "
                 f"{cluster} out of {name.label} of {application.name}: {remedy}"

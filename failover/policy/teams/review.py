@@ -47,7 +47,7 @@ def team_named(result: LoadResult, name: str) -> Team:
         if known
         else f"the policy has no application {one_line(name, 70)}: a full administrator must add it, with the field `team`"
     )
-    raise Refused([Refusal(code="no-team", sentence=f"{sentence} (docs/teams.md)")])
+    raise Refused([Refusal(code="no-team", sentence=f"{sentence} (docs/guides/teams.md)")])
 
 
 def with_push(bundle: Bundle, push: TeamPush) -> Bundle:
@@ -84,7 +84,7 @@ def accept_again(
     if problems := in_order({*found, *BoundaryCheck(result).problems(team)}):
         sentence = (
             f"this push is outside what the team of {team.name} may deploy. Change the files, or ask a full administrator to "
-            "extend `team` in the platform's Application (docs/teams.md)"
+            "extend `team` in the platform's Application (docs/guides/teams.md)"
         )
         raise Refused([Refusal(code="team-boundary", sentence=sentence, evidence=_shown(problems))])
     assert team.assembled is not None

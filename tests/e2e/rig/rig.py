@@ -19,7 +19,7 @@ from tests.e2e.rig.region import Region
 from tests.e2e.rig.waiting import RigError, until
 
 REGIONS = ("east", "west", "onprem")
-"""As in docs/installation.md."""
+"""As in docs/guides/installation.md."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""The judge's rules. Each reads a `JudgeRecord` and yields findings. docs/simulation.md lists them."""
+"""The judge's rules. Each reads a `JudgeRecord` and yields findings. docs/development/simulation.md lists them."""
 
 from bisect import bisect_left
 from collections import Counter
