@@ -16,14 +16,14 @@ UNFIXED := --unfixed tests/simulation/corpus/unfixed.txt
 FRESH ?= 2000
 CASES ?= 2000
 CRASH_ARGS ?=
-IMAGE ?= failover:0.2.0
+IMAGE ?= failover:0.3.0
 # Tests start hundreds of programs. Without cached bytecode each would compile all of its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 # These targets keep every core busy. Threads of numpy would only spin.
 test test-slow test-long simulate simulate-fresh: export OPENBLAS_NUM_THREADS := 1
 
 .DEFAULT_GOAL := help
-.PHONY: help install image demo federation test test-all test-slow test-long test-servers e2e e2e-up e2e-shell e2e-down check bench simulate simulate-fresh crashpoints quality disasters schema kube-servers lock clean
+.PHONY: help install image demo federation test test-all test-slow test-long test-servers e2e e2e-up e2e-shell e2e-down check docs bench simulate simulate-fresh crashpoints quality disasters schema kube-servers lock clean
 
 help: # list the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-14s %s\n", $$1, $$2}'
@@ -81,13 +81,16 @@ e2e-down: $(STAMP) # end the running fleet
 test-servers: $(STAMP) # as root, installs the Debian packages of the server tiers; says which tiers can run
 	$(BIN)/python -m tests.servers.install
 
-check: $(STAMP) ## ruff, mypy strict, import layers, the schema and the tables in docs/ are current
+check: $(STAMP) docs ## ruff, mypy strict, import layers, the manual's links; the schema and the tables in docs/ are current
 	$(BIN)/ruff check failover tests
 	$(BIN)/ruff format --check failover tests
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 	$(BIN)/python -m failover.policy.schema --check policies/failover.schema.json
 	$(BIN)/python -m tests.project.generated_docs --check
+
+docs: $(STAMP) ## the manual as a site with search, in build/site; fails on a broken link or anchor
+	NO_MKDOCS_2_WARNING=1 $(BIN)/python -m mkdocs build
 
 bench: $(STAMP) ## measure what the README claims; exit 1 when a figure is missed
 	$(BIN)/python -m tests.benchmarks
@@ -103,7 +106,7 @@ simulate-fresh: $(STAMP) # seeds that nobody has played: the first follows from 
 	play() { $(BIN)/failover simulate --seeds $$1..$$(($$1 + ($(FRESH) * $$2 + 99) / 100 - 1)) || failed=1; }; \
 	play $$((hash + 10000000)) 80; play $$((hash % 500000 + 9100000)) 15; play $$((hash % 500000 + 8100000)) 5; exit $$failed
 
-crashpoints: $(STAMP) ## kill, freeze and follow a real controller at every point, hours (CRASH_ARGS="--kinds --variant stop")
+crashpoints: $(STAMP) # kill, freeze and follow a real controller at every point, hours (CRASH_ARGS="--kinds --variant stop")
 	$(BIN)/python -m tests.crashpoints $(CRASH_ARGS)
 
 quality: $(STAMP) ## detection quality: false alarms, detection times, gray failures, as a table and a picture

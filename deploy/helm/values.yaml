@@ -2,7 +2,7 @@
 # `failover install` sets the values of this first part, and makes the Secrets.
 fleet: my-fleet
 cluster: my-cluster          # this cluster's name in the policy, and that of its vantage
-image: failover:0.2.0        # `make image` builds it
+image: failover:0.3.0        # `make image` builds it
 ownImage: false              # `--image CLUSTER=IMAGE` has named it
 architecture: ""             # of the nodes that run the image: kubernetes.io/arch, unless nodeSelector has that
 proposed: {}                 # what `failover install` has chosen for this cloud, kept for its next run

@@ -156,7 +156,7 @@ def test_make_help_lists_about_ten_targets() -> None:
 def test_the_top_level_is_what_it_should_be() -> None:
     top = {name_of(path).split("/")[0] for path in FILES}
     folders = {name for name in top if (ROOT / name).is_dir()}
-    assert folders == {".ci", "deploy", "docs", "failover", "policies", "runbooks", "tests"}
+    assert folders == {".ci", ".github", "deploy", "docs", "failover", "policies", "runbooks", "tests"}
 
 
 def test_a_type_name_means_one_thing() -> None:

@@ -1,0 +1,31 @@
+"""What a release needs: the same version everywhere, and valid GitHub workflows."""
+
+import subprocess
+import tomllib
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.servers.conda import ACTIONLINT
+from tests.servers.tiers import servers_required
+
+ROOT = Path(__file__).parents[2]
+
+
+def test_package_chart_and_image_have_the_same_version() -> None:
+    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    chart = yaml.safe_load((ROOT / "deploy/helm/Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == version
+    assert yaml.safe_load((ROOT / "deploy/helm/values.yaml").read_text())["image"] == f"failover:{version}"
+    assert f"IMAGE ?= failover:{version}\n" in (ROOT / "Makefile").read_text()
+
+
+def test_the_workflows_pass_actionlint() -> None:
+    if not ACTIONLINT.found():
+        if not servers_required():
+            pytest.skip("actionlint is not in the cache; FAILOVER_REQUIRE_SERVERS=1 installs it, as in CI")
+        ACTIONLINT.install()
+    workflows = sorted(ROOT.glob(".github/workflows/*.yml"))
+    assert {"ci", "release"} <= {path.stem for path in workflows}
+    subprocess.run([ACTIONLINT.found()["actionlint"], *workflows], cwd=ROOT, check=True)
