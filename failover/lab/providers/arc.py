@@ -1,4 +1,6 @@
-"""A strict stand-in for the five endpoints of an ARC cluster, after the sources in docs/guides/switches.md. Each is a path of one port.
+"""A strict fake for the five endpoints of an ARC cluster. Each is a path of one port.
+
+The sources are named in docs/development/provider-details.md.
 
 Route 53's API is always dead here: a request for it gets no answer.
 """

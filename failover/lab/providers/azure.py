@@ -1,6 +1,6 @@
-"""A strict stand-in for Azure DNS: one public zone with the API 2018-05-01, its ETags and its errors.
+"""A strict fake for Azure DNS: one public zone with the API 2018-05-01, its ETags and its errors.
 
-The sources are named in docs/guides/dns.md.
+The sources are named in docs/development/provider-details.md.
 """
 
 import json

@@ -1,6 +1,7 @@
-"""A strict stand-in for Cloudflare DNS: one zone with the API v4, its token, its batch and its rate limit.
+"""A strict fake for Cloudflare DNS: one zone with the API v4, its token, its batch and its rate limit.
 
-The sources are named in docs/guides/dns.md. That a batch fails with 81044 at an unknown id is inferred from single deletions.
+The sources are named in docs/development/provider-details.md.
+That a batch fails with 81044 at an unknown id is inferred from single deletions.
 """
 
 import json

@@ -1,4 +1,7 @@
-"""A strict fake of one listener of AWS Global Accelerator, after the sources in docs/guides/switches.md."""
+"""A strict fake of one listener of AWS Global Accelerator.
+
+The sources are named in docs/development/provider-details.md.
+"""
 
 import json
 import struct

@@ -1,4 +1,7 @@
-"""A strict stand-in for one profile of Azure Traffic Manager, after the sources in docs/guides/switches.md."""
+"""A strict fake for one profile of Azure Traffic Manager.
+
+The sources are named in docs/development/provider-details.md.
+"""
 
 import json
 from collections.abc import Mapping, Sequence
