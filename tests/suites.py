@@ -167,6 +167,7 @@ QUICK = (
     "controller/test_verdict_to_dns.py",
     "controller/test_widening.py",
     "docs/test_pages.py::test_every_",
+    "docs/test_pages_about_the_example.py",
     f"{_SCENARIO}[region-loss]",
     "simulation/test_oracles_bite.py::test_every_invariant_is_seen_to_bite",
 )

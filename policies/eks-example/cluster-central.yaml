@@ -1,0 +1,11 @@
+# cluster-central.yaml
+apiVersion: failover/v1alpha1
+kind: Cluster
+metadata: {name: central}
+spec:
+  provider: aws
+  region: ca-central-1
+  endpoint: {hostname: traefik-0123.elb.ca-central-1.amazonaws.com}
+  probe: {kind: http, port: 80, statuses: [200, 204, 301, 302, 303, 307, 308, 404]}
+  access: {kubeconfig: kubeconfigs/central.yaml}   # `join` writes a path in your state directory
+  fence: policy
