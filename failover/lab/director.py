@@ -304,7 +304,21 @@ class Director:
         self._start_command(argument)
         self._wait_command(None)
 
+    def _wait_for_first_checks(self, drill_command: list[str]) -> None:
+        """A drill is refused until every vantage has requested an application by its DNS name, some seconds after the start."""
+
+        def are_done(_: dict[str, Any]) -> bool:
+            try:
+                LabCommand(self.lab, [*drill_command, "--dry-run"]).finish(self._read_status, 0)
+            except LabError as error:
+                return "older-vantage:" not in str(error) and "unmeasured:" not in str(error)
+            return True
+
+        self._until(are_done, HEALTHY_WITHIN_S, "a request by DNS name from every vantage")
+
     def _start_command(self, argument: list[str]) -> None:
+        if argument[:2] == ["drill", "run"]:
+            self._wait_for_first_checks(argument)
         self.say(f"$ failover {' '.join(argument)}")
         self._commands.append(LabCommand(self.lab, argument))
 
