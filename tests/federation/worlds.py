@@ -13,7 +13,7 @@ from tests.real.fleet import real_fleet
 from tests.servers.kubernetes.controlplane import ADMIN, ControlPlane, running, write_kubeconfig
 from tests.support.shop import Shop
 
-PAGE = Path(__file__).parents[2] / "docs" / "federation.md"
+PAGE = Path(__file__).parents[2] / "docs/guides/federation.md"
 APPLICATIONS = [["shop", 1, 6]]
 CLUSTERS = ("north-1", "south-1", "west-1")
 

@@ -177,7 +177,7 @@ async def test_helm_does_what_the_warning_says_and_the_remedy_ends_it(team: Team
 @pytest.mark.usefixtures("renderers")
 async def test_the_minimum_of_an_autoscaler_is_named_and_the_lines_of_the_manual_keep_it(team: Team) -> None:
     workload, path = yaml.safe_dump(deployment(None)), f"{autoscaler_path(team.ref.namespace)}/web"
-    manual = (Path(__file__).parents[2] / "docs" / "gitops.md").read_text()
+    manual = (Path(__file__).parents[2] / "docs/guides/gitops.md").read_text()
     kept = autoscaler(manual.partition("```text\n")[2].partition("```")[0])
     assert team.helm(workload, kept).returncode == 0
     assert re.search("minReplicas of the autoscaler web .*`lookup`", await team.warning())

@@ -141,7 +141,7 @@ def test_alerts_and_database_findings_that_always_page_have_that_severity() -> N
 
 def test_the_docs_give_the_severity_of_the_table() -> None:
     row = re.compile(r"^\| `([a-z.-]+)` \| (page|warn|info)s? \|", re.MULTILINE)
-    pages = (*(ROOT / "docs").glob("*.md"), *(ROOT / "runbooks").glob("*.md"))
+    pages = (*(ROOT / "docs").rglob("*.md"), *(ROOT / "runbooks").glob("*.md"))
     stated = [found for page in pages for found in row.findall(page.read_text())]
     assert ("no-writer", "page") in stated
     assert [(code, word) for code, word in stated if TABLE[code].severity != word] == []

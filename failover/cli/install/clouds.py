@@ -56,7 +56,7 @@ class Cloud:
 
     @property
     def page(self) -> str:
-        return f"docs/{self.name.lower()}.md"
+        return f"docs/guides/{self.name.lower()}.md"
 
 
 ON_AUTO_MODE = [{"matchLabelExpressions": [{"key": "eks.amazonaws.com/compute-type", "values": ["auto"]}]}]

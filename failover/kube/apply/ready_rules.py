@@ -1,4 +1,4 @@
-"""Defines ready for built-in kinds. The rules follow `kubectl rollout status` and kstatus; docs/guides/federation.md has them as a table."""
+"""Defines ready for built-in kinds. The rules follow `kubectl rollout status` and kstatus; docs/development/placement-details.md has them as a table."""
 
 from collections.abc import Callable
 from dataclasses import replace

@@ -37,7 +37,7 @@ class SteeredName:
     taken_for_ours: dict[tuple[str, str], Weight] = field(default_factory=dict)
     """The records to which the owner last gave the very weight that failover had set, each with its baseline weight before that.
 
-    The zone then holds the same as without the owner's write, so the failback may restore that baseline (docs/limits.md).
+    The zone then holds the same as without the owner's write, so the failback may restore that baseline (docs/development/known-faults.md).
     """
 
     @property

@@ -42,7 +42,7 @@ class PagesArrive(Oracle):
         self.unstored_at: dict[str, float] = {}
         """By controller: when it was last seen without a store that takes writes."""
         self.forgotten: set[tuple[str, str]] = set()
-        """(notifier, key) of the pages that a dead controller could neither store nor copy in time (docs/limits.md)."""
+        """(notifier, key) of the pages that a dead controller could neither store nor copy in time (docs/development/known-faults.md)."""
         self.copyable_s: dict[tuple[str, str], float] = {}
         """By open page: for how long the controllers could have copied it."""
 

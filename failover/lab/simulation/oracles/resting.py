@@ -85,7 +85,7 @@ class RestingOracle(Oracle, ABC):
         return sorted(found)
 
     def division(self, ref: WorkloadRef) -> AllowedCounts:
-        """A person's number replaces the baseline. The former one may stay in the cases that docs/guides/placement.md names."""
+        """A person's number replaces the baseline. The former one may stay in the cases that docs/development/placement-details.md names."""
         found = {name: {number} for name, number in self.began[ref].items()}
         ever = {name: set(numbers) for name, numbers in found.items()}
         for at, name, number, manager in self.by_people(ref):
