@@ -1,4 +1,4 @@
-"""A strict stand-in for Google Cloud DNS: one managed zone with the REST API v1, tokens, quotas and delays."""
+"""A strict fake of Google Cloud DNS: one managed zone with the REST API v1, tokens, quotas and delays."""
 
 import asyncio
 import json
@@ -29,7 +29,7 @@ QUOTA = {
 }
 PAGE_MAX = 1000
 PRIVATE_NAME_SERVER = "ns-gcp-private.googledomains.com."
-"""Every private zone names this server, which nobody can ask."""
+"""The name server that every private zone lists. It cannot be queried."""
 
 
 class CloudDNSFake(StandIn):
@@ -82,7 +82,7 @@ class CloudDNSFake(StandIn):
             self.rrsets[(self.apex, kind)] = _rrset(self.apex, kind, 21600, values)
 
     def write_credentials(self, path: Path) -> Path:
-        """Write a service account's key file, readable by its owner only. Its tokens come from this stand-in."""
+        """Write a service account's key file, readable by its owner only. The file names this fake as its token endpoint."""
         path.touch(mode=0o600)
         path.write_text(json.dumps(self.account.document(self.project, f"{self.endpoint}/token")))
         return path
@@ -96,7 +96,7 @@ class CloudDNSFake(StandIn):
         self.publish()
 
     def put(self, *rows: Mapping[str, Any]) -> None:
-        """Create or replace record sets in the API's shape, as their owner would. Raises Refused."""
+        """Create or replace record sets in the API's format, as their owner would. Raises CloudDnsRefusal."""
         held = [self.rrsets[key] for row in rows if (key := (row["name"], row["type"])) in self.rrsets]
         change = {"deletions": held, "additions": deepcopy(list(rows))}
         self.rrsets = apply(change, self.rrsets, apex=self.apex, quota=self.quota)

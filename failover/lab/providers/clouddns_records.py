@@ -1,5 +1,6 @@
-"""Rules for changes at the Cloud DNS stand-in: deletions must match exactly, additions must be new, and all is applied
-or nothing.
+"""Validate and apply record changes for the Cloud DNS fake.
+
+Deletions must match exactly, additions must be new, and a change is atomic.
 """
 
 from collections.abc import Mapping, Sequence
@@ -52,7 +53,7 @@ def apply(
     apex: str,
     quota: Mapping[str, int],
 ) -> dict[tuple[str, str], dict[str, Any]]:
-    """Apply the whole change. Returns the new record sets. Raises Refused."""
+    """Apply the whole change and return the new record sets. Raises CloudDnsRefusal."""
     deletions, additions = asked.get("deletions", []), asked.get("additions", [])
     if not deletions and not additions:
         raise CloudDnsRefusal(400, "required", "A change needs additions or deletions.")

@@ -1,6 +1,6 @@
-"""Routing policies at the Cloud DNS stand-in: their items, how the API lists them, and how answers are chosen.
+"""Routing policies of the Cloud DNS fake: their items, how the API lists them, and how DNS answers are chosen.
 
-The source is the discovery document `dns.v1`, schema RRSetRoutingPolicy.
+The `asker` is the DNS client. The source is the discovery document `dns.v1`, schema RRSetRoutingPolicy.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -63,7 +63,7 @@ def _listed_part(value: Any, field: str) -> Any:
 def served(
     rrsets: Iterable[RoutingJson], *, apex: str, unhealthy: Collection[str] = (), asker_region: str = ""
 ) -> dict[RecordKey, ServedRecords]:
-    """The records that the name servers serve to an asker in a region. The weights of the choices add up to 1."""
+    """The records served to a DNS client in `asker_region`. The weights of the choices add up to 1."""
     found: dict[RecordKey, ServedRecords] = {}
     for one in rrsets:
         if one["name"] == apex and one["type"] in ("NS", "SOA"):
@@ -92,7 +92,7 @@ def _choices(policy: RoutingJson, unhealthy: Collection[str], asker_region: str)
 
 
 def _by_weight(items: Iterable[RoutingJson], unhealthy: Collection[str]) -> Choices:
-    """Google does not say what happens if all weights are 0. Here the items then get equal shares."""
+    """Divide the answers among healthy items by weight. If all weights are 0, which Google does not document, shares are equal."""
     healthy = [(one.get("weight", 0), values) for one in items if (values := values_of(one, unhealthy))]
     weighty = [choice for choice in healthy if choice[0] > 0] or [(1, values) for _, values in healthy]
     total = sum(weight for weight, _ in weighty)

@@ -75,7 +75,7 @@ class CloudflareFake(TokenZone):
         self.publish()
 
     def put(self, *rows: Mapping[str, Any]) -> None:
-        """Replace the records of these names and types, in the API's shape. Raises Refused."""
+        """Replace the records of these names and types, in the API's format. Raises CloudflareRefusal."""
         keys = {(self._whole(row["name"]), row["type"]) for row in rows}
         held = [one for one in self.records.values() if (one["name"], one["type"]) in keys]
         self.records, _ = self._after({"deletes": held, "posts": rows})
@@ -197,7 +197,7 @@ class CloudflareFake(TokenZone):
     def _after(
         self, asked: Mapping[str, Any]
     ) -> tuple[dict[str, StoredRecord], dict[str, list[StoredRecord]]]:
-        """The records after a batch, and its result. Raises Refused at the first error."""
+        """Return the records after a batch, and the batch's result. Raises CloudflareRefusal at the first error."""
         records, done = dict(self.records), dict[str, list[StoredRecord]]()
         for action in ("deletes", "patches", "puts", "posts"):
             for one in asked.get(action, ()):

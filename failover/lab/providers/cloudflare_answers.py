@@ -1,4 +1,4 @@
-"""The envelope in which Cloudflare's API answers."""
+"""Build responses in the JSON envelope of Cloudflare's API, for the DNS and load balancer fakes."""
 
 import math
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ def result(found: Any, **more: Any) -> web.Response:
 
 
 def error(status: int, code: int, message: str) -> web.Response:
-    """The reason of an invalid record stands in an `error_chain`."""
+    """Build an error response. For an invalid record, the reason is nested in `error_chain`."""
     errors: list[dict[str, Any]] = [{"code": code, "message": message}]
     if status == 400 and code // 1000 == 9:
         errors = [{"code": 1004, "message": "DNS Validation Error", "error_chain": errors}]

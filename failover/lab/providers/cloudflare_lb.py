@@ -1,4 +1,4 @@
-"""A strict stand-in for Cloudflare's load balancers, after the types of its SDK. It takes no change of a pool."""
+"""A strict fake of Cloudflare Load Balancing, based on the types of Cloudflare's SDK. Pools are read-only."""
 
 import hashlib
 import json
@@ -30,7 +30,9 @@ class CloudflareLBFake(SwitchFake):
 
     @staticmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:
-        """The first pool is also the fallback. One that rests off has the weight 0."""
+        """Build a load balancer with a pool per place. The first pool is also the fallback. A pool that is normally off has weight
+        0.
+        """
         ids = [id_of(one.name) for one in places]
         weights = {id_of(one.name): 0.5 if one.on else 0 for one in places}
         balancer = {

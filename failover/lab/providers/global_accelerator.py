@@ -19,7 +19,10 @@ JSON = "application/x-amz-json-1.1"
 
 
 class GlobalAcceleratorFake(SwitchFake):
-    """A row has `groups`, and by region the `addresses` behind them. An accelerator is no name server: the lab's stands in for it."""
+    """A fake listener. Each row has the endpoint `groups`, and the `addresses` behind them by region.
+
+    A real accelerator does not route through DNS, but the lab imitates it with a name server.
+    """
 
     @staticmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:

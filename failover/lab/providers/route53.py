@@ -1,4 +1,4 @@
-"""A strict stand-in for Amazon Route 53: one hosted zone with boto3's API, signatures, limits and delays."""
+"""A strict fake of Amazon Route 53: one hosted zone with boto3's API, signatures, limits and delays."""
 
 import math
 import re
@@ -125,7 +125,7 @@ class Route53Fake(StandIn):
         self.publish()
 
     def put(self, *rows: Mapping[str, Any]) -> None:
-        """Create or replace record sets in boto3's shape, as their owner would. Raises Invalid."""
+        """Create or replace record sets in boto3's format, as their owner would. Raises InvalidChange."""
         self.rrsets = self._after(ChangeBatch(changes=tuple(("UPSERT", RRSet.of(row)) for row in rows)))
         self.publish()
 
@@ -430,7 +430,7 @@ def _error(status: int, code: str, sentence: str) -> web.Response:
 def lax_batch(
     batch: ChangeBatch, held: Mapping[tuple[str, str, str], RRSet], faults: ProviderFaults
 ) -> ChangeBatch:
-    """The batch whose deletions match the present records, where the faults overlook a difference."""
+    """Rewrite the batch's deletions to match the current records, for the record types whose comparison `faults` disables."""
     return ChangeBatch(
         changes=tuple(
             (action, held.get(one.key, one) if action == "DELETE" and faults.overlooks(one.kind) else one)

@@ -1,6 +1,7 @@
-"""How the Route 53 stand-in chooses the records of an answer.
+"""Choose the records with which the Route 53 fake answers a DNS query.
 
-The source is "How Amazon Route 53 chooses records when health checking is configured" in the Developer Guide.
+A `member` is a routing record, and the `asker` is the DNS client. The source is "How Amazon Route 53 chooses records when
+health checking is configured" in the Developer Guide.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,10 +16,10 @@ MULTIVALUE_MAX = 8
 
 
 class ZoneAnswers:
-    """The answers of one hosted zone to one asker.
+    """The answers of one hosted zone to one DNS client.
 
-    `asker_region`: the asker's AWS region, for latency and geoproximity members. Its country and network are unknown, so
-    geolocation and CIDR routing give it the default member, or nothing.
+    `asker_region` is the client's AWS region, for latency and geoproximity routing. The client's country and network are
+    unknown, so geolocation and CIDR routing return the default record, or nothing.
     """
 
     def __init__(
@@ -55,7 +56,7 @@ class ZoneAnswers:
         }
 
     def shares(self, key: RecordKey) -> dict[str, float]:
-        """The share of the answers that each answered member of a name and type gets, by set identifier."""
+        """Each served routing record's share of the answers for a DNS name and type, by set identifier."""
         return {one.identifier: share for share, one in self._chosen(self._groups.get(key, []))}
 
     def _answer(self, key: RecordKey) -> ServedRecords | None:
@@ -77,7 +78,7 @@ class ZoneAnswers:
         return ServedRecords(ttl=ALIAS_TTL, choices=((1, values),)) if values else None
 
     def _chosen(self, group: Sequence[RRSet]) -> list[tuple[float, RRSet]]:
-        """(share, member) of the members that are answered. If all are unhealthy, all count as healthy."""
+        """Return (share, record) for each routing record that is served. If all are unhealthy, all count as healthy."""
         if not group:
             return []
         healthy = [one for one in group if self._is_healthy(one)] or list(group)

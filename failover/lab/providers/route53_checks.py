@@ -1,4 +1,4 @@
-"""Health checks of the Route 53 stand-in as data. `checkers` runs them; `Inverted` and `Disabled` work as documented."""
+"""The data model of the Route 53 fake's health checks. `checkers` runs them; `Inverted` and `Disabled` work as AWS documents."""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
@@ -97,7 +97,7 @@ class HealthCheck:
 
 
 def check_passes(number: str, checks: Mapping[str, HealthCheck]) -> bool:
-    """True if records with the check of this id are served. A record without a check, or with a deleted one, is."""
+    """True if records with this health check id are served. Also True for an empty id or a deleted check."""
     check = checks.get(number)
     if check is None:
         return True
