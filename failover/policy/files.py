@@ -169,7 +169,16 @@ def not_looked_at(directory: Path, read: Collection[Path], manifests: Iterable[P
         elif path.parent == directory and path.suffix.lower() not in SUFFIXES and holds_policy(path):
             reason = "holds a policy and is not read: its name must end in .yaml, .yml or .json"
             found.append(LeftOut(file=str(path), reason=reason, policy=True))
+    # A subfolder with a second Fleet is a policy of its own, such as the EKS example.
+    unread = (Path(entry.file) for entry in found)
+    other_fleets = {path.parent for path in unread if path.parent != directory and _holds_fleet(path)}
+    if other_fleets and any(map(_holds_fleet, read)):
+        return [entry for entry in found if other_fleets.isdisjoint(Path(entry.file).parents)]
     return found
+
+
+def _holds_fleet(path: Path) -> bool:
+    return re.search(rb"""\bkind["']?:\s*["']?Fleet\b""", head_of(path) or b"") is not None
 
 
 def _below(directory: Path, *, without_sources: bool = False) -> Iterator[Path]:

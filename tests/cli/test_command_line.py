@@ -40,8 +40,10 @@ def test_the_example_policies_are_valid_and_say_what_they_mean(tmp_path: Path) -
     assert "3 regions, 5 clusters, 5 vantages, 3 applications" in done.stdout
     assert "34.6 s (35.4 s in 99 of 100 cases) where it refuses connections" in done.stdout
     found = json.loads(failover("validate", "-o", "json", state=tmp_path).stdout)
-    own = [text for text in found["warnings"] if "/eks-example/" not in text]  # that folder is another policy
-    assert ["No such file" in text for text in own] == [True, True]  # a kubeconfig and a key are yours to add
+    assert ["No such file" in text for text in found["warnings"]] == [
+        True,
+        True,
+    ]  # a kubeconfig and a key are yours to add
 
 
 def test_validate_notes_the_applications_with_a_dns_name_and_no_probe(tmp_path: Path) -> None:
