@@ -32,6 +32,6 @@ spec:
 #     repair: true                         # correct changes made by hand; without it they are only reported
 #     prepare: true                        # health checks beside weighted records; see `failover dns prepare`
 #     patience: 2m                         # a run goes on without this provider after so long a silence
-#     credentialsExpire: 2027-06-30        # `failover status` warns from 14 days before
+#     credentialsExpire: 2027-06-30        # `failover status` warns before that day
 #
 # For Cloud DNS: `provider: clouddns`, `project`, `managedZone`, and the key of a service account as `credentialsFile`.

@@ -88,8 +88,8 @@ def epoch(shop: Shop) -> int:
 
 
 def put_in_the_labs_clusters(shop: Shop, policy: Path) -> None:
-    """Give the tutorial's policy the addresses, the contexts and a workload of the lab."""
-    fleet, application = yaml.safe_load_all(policy.read_text())
+    """Give the tutorial's policy the addresses, the contexts, the zone and a workload of the lab."""
+    fleet, zone, application = yaml.safe_load_all(policy.read_text())
     fleet["spec"] |= {"profile": "fast", "probes": {"allowCidrs": ["127.0.0.0/8"]}}
     (provider,) = fleet["spec"]["providers"]
     clusters = [
@@ -100,7 +100,9 @@ def put_in_the_labs_clusters(shop: Shop, policy: Path) -> None:
         cluster["probe"]["port"] = ours.endpoint_port
         cluster["access"] = {"kubeconfig": str(shop.lab.folder / "kubeconfig.yaml"), "context": ours.name}
     application["spec"]["workloads"][0]["name"] = "shop-000"
-    policy.write_text(yaml.safe_dump_all([fleet, application]))
+    zone["spec"] = yaml.safe_load((shop.lab.policies / "dns.yaml").read_text())["spec"]
+    application["spec"]["dns"][0]["name"] = "shop.lab.test"
+    policy.write_text(yaml.safe_dump_all([fleet, zone, application]))
 
 
 def sees_replicas(state: Path) -> bool:
@@ -134,8 +136,8 @@ def follow_tutorial(reader: Reader, request: pytest.FixtureRequest) -> None:
         ),
     }
     shows = {
-        "failover probe": "(?s)east-1 +D +127.0.1.2 +ok.*west-1 +D +127.0.1.3 +ok",
-        "failover status --state mine": "east-1 .*2/2",
+        "failover probe": "(?s)east +D +127.0.1.2 +ok.*west +D +127.0.1.3 +ok",
+        "failover status --state mine": r"(?s)east +us-east-1 [^\n]*2/2.*shop\.lab\.test",
         "kubectl": "(?s)ledger +ledger .*shop +shop-000 ",
         "failover rbac": "serviceaccount/failover ",
     }
@@ -458,6 +460,6 @@ def test_every_line_is_a_command(page: str) -> None:
             assert (ROOT / module).is_dir() or (ROOT / f"{module}.py").exists(), line
 
 
-def test_every_page_is_in_the_readme_or_the_list_of_runbooks() -> None:
-    linked = (ROOT / "README.md").read_text() + (ROOT / "runbooks/README.md").read_text()
+def test_every_page_is_in_the_index_or_the_list_of_runbooks() -> None:
+    linked = (ROOT / "docs/README.md").read_text() + (ROOT / "runbooks/README.md").read_text()
     assert [page for page in PAGES if page != "README.md" and page.rpartition("/")[2] not in linked] == []

@@ -30,7 +30,11 @@ def test_every_table_stands_on_one_page() -> None:
     assert sorted(marks) == sorted(TABLES)
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if examples_of(page)], ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "page",
+    [page for page in (*PAGES, DOCS.parent / "README.md") if examples_of(page)],
+    ids=lambda path: path.name,
+)
 def test_the_examples_of_a_page_are_one_valid_policy(page: Path, tmp_path: Path) -> None:
     """A page that shows no fleet, or no zone, means those of the example policies."""
     examples = examples_of(page)
