@@ -1,4 +1,4 @@
-"""A certificate authority, and the certificates that it signs: for an installation, and for a lab."""
+"""Creates a certificate authority and issues TLS certificates, for an installation or a lab."""
 
 import ipaddress
 from collections.abc import Collection, Iterable
@@ -18,7 +18,7 @@ class Authority:
     certificate: x509.Certificate
 
     def issue(self, name: str, hosts: Collection[str], life: timedelta) -> dict[str, bytes]:
-        """A certificate for a server that is a client too, and its key, as a Secret holds them."""
+        """Return a certificate for both server and client use, and its key, as the data of a TLS Secret."""
         key = ec.generate_private_key(ec.SECP256R1())
         uses = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
         builder = _builder(name, key, self.key, life).issuer_name(self.certificate.subject)
@@ -42,7 +42,7 @@ def certificates_in(pem: bytes) -> list[x509.Certificate]:
 
 
 def pem_of(certificates: Iterable[x509.Certificate]) -> bytes:
-    """In an order of their own, so that the same set has the same text."""
+    """Return the certificates as sorted PEM, so that the same set always gives the same text."""
     return b"".join(sorted({one.public_bytes(serialization.Encoding.PEM) for one in certificates}))
 
 
@@ -55,7 +55,7 @@ def has_signed(authority: x509.Certificate, certificate: x509.Certificate) -> bo
 
 
 def is_good_for(pem: bytes, hosts: Collection[str], left: timedelta) -> bool:
-    """Whether it names these hosts, and has more than this time left."""
+    """Whether the first certificate covers all `hosts` and stays valid for longer than `left`."""
     for found in certificates_in(pem)[:1]:
         named = [
             name

@@ -1,4 +1,4 @@
-"""The work of commands that look something up or try something: read the store, ask a controller, play a simulation.
+"""Implements the commands that read the store, query a controller or run a simulation.
 
-`commands` has their options and help. `views` prints what they find.
+`commands` defines their options and help. `views` prints their results.
 """

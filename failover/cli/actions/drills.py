@@ -31,7 +31,10 @@ def list_drills(place: Place, limit: int, output: render.Format) -> None:
 
 
 def find_report(place: Place, asked: str) -> DrillReport:
-    """`asked`: an id, the name of a `Drill` for its last, or `last`. Raises Stop with what there is."""
+    """Return a drill's report. `asked` is an id, `last`, or a `Drill` name for its latest drill.
+
+    Raises Stop, listing the known drills, if none matches.
+    """
     entries = drill_entries(place)
     begun = [one.entry for one in entries if isinstance(one.entry, DrillBegan)]
     if not begun:

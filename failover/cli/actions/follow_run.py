@@ -111,7 +111,7 @@ def is_leading(leader: dict[str, Any] | None) -> bool:
 
 
 def _waits_for(reader: "StoreReader", run: str) -> str:
-    """With the cause, if a member of one of the run's databases hangs."""
+    """Return what the run waits for, with the cause if one of its database members is not ready."""
     document = reader.document("status") or {}
     row: dict[str, Any] = next((item for item in document.get("runs", []) if item["id"] == run), {})
     databases = (

@@ -54,7 +54,7 @@ def drill_entries(place: Place) -> "list[JournalEntry]":
 
 
 def _promises(place: Place, run: str) -> "tuple[Promise, ...]":
-    """The measured recovery after the loss that a run has answered; nothing if it was not measured."""
+    """Compare the recovery from this run's outage with the objectives. Empty if it was not measured."""
     from failover.execution.drills.report import incident_of, promises_of
 
     found = incident_of(drill_entries(place), run)
@@ -73,7 +73,10 @@ def show_history(place: Place, limit: int, output: render.Format) -> None:
 
 
 def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
-    """A run by its name, or the `last` one that was no preparation, if there is any. Raises Stop with what there is."""
+    """Find a run by name. `last` is the latest run, skipping pre-scaling runs if others exist.
+
+    Raises Stop, listing the known runs, if none matches.
+    """
     from failover.execution.runs.fold import fold
     from failover.model.ids import RunId
     from failover.model.plan import RunKind
@@ -92,7 +95,7 @@ def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
 
 
 def _before_a_drills_return(runs: "list[Run]") -> "Run":
-    """The last run, unless it only takes home a drill that another run has interrupted."""
+    """Return the last run. If that only fails back an interrupted drill, return the interrupting run."""
     from failover.model.drills import DRILL_PREFIX
 
     actor = runs[-1].actor
@@ -128,7 +131,7 @@ def write_report_page(place: Place, name: str) -> None:
 
 
 def write_page(html: str, name: str) -> None:
-    """To stdout, or from a terminal into `NAME.html`."""
+    """Write the page to stdout, or to `NAME.html` if stdout is a terminal."""
     page = html.encode()
     if not sys.stdout.isatty():
         sys.stdout.buffer.write(page)
@@ -142,7 +145,10 @@ def write_page(html: str, name: str) -> None:
 
 
 def verify_chain(place: Place, anchors: list[str]) -> None:
-    """The whole chain, and that every anchor `SEQUENCE:HASH` noted elsewhere is still in it. Raises Stop at the first fault."""
+    """Verify the journal's hash chain and each anchor, a `SEQUENCE:HASH` that the user saved earlier.
+
+    Raises Stop at the first fault.
+    """
     from failover.execution.runs.hash_chain import ChainCheck, Line, verify_anchors
 
     noted = [_anchor(text) for text in anchors]

@@ -1,4 +1,4 @@
-"""Reads the parts of the journal that a command needs, page by page. Memory does not follow the journal's length."""
+"""Reads the journal page by page for commands, so that memory use does not grow with its length."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -61,7 +61,7 @@ def of_run(reader: "StoreReader", name: str) -> "list[JournalEntry]":
 
 
 def journal_state(reader: "StoreReader") -> "JournalState":
-    """From the checkpoint and the entries after it. Of older runs it keeps only those that changed DNS records."""
+    """Build the state from the checkpoint and later entries. Older runs are kept only if they changed DNS."""
     from failover.controller.state.journal_state import RUNS_KEPT, JournalState
     from failover.model.steps import ChangeRecordsStep
 
@@ -77,7 +77,7 @@ def journal_state(reader: "StoreReader") -> "JournalState":
 
 
 def _checkpoint(reader: "StoreReader") -> "JournalState | None":
-    """None if there is none that fits the journal, or if the controller is too old to hand it out."""
+    """Return the checkpoint, or None if none matches the journal or the controller is too old to serve it."""
     from failover.controller.state.checkpoint import CHECKPOINT_KEY, state_in_data
 
     with suppress(Stop, NoStore):

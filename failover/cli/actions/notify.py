@@ -1,4 +1,4 @@
-"""`failover notify test`: has every controller send a test, or sends it from here."""
+"""`failover notify test`: sends a test alert from every controller, or from this process."""
 
 from typing import Any
 
@@ -41,7 +41,7 @@ def _from_every_controller(context: ClientContext, request: api.Trial) -> tuple[
 
 
 def _from_this_machine(place: Place, request: api.Trial) -> list[Any]:
-    """By the controller of the state directory, or without one."""
+    """Send the test through the local controller, or directly if no controller answers."""
     shared = noted_address(place.state) is not None
     try:
         answer = ask_controller(

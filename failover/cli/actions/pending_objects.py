@@ -1,4 +1,4 @@
-"""Finds the objects that clusters have yet to get or to lose, in the latest status."""
+"""Lists objects that are still to be applied to or deleted from clusters. `owed` means pending."""
 
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
@@ -8,7 +8,7 @@ from failover.store.reader import has_store
 
 
 def show_owed(place: Place, applications: list[str], output: render.Format) -> None:
-    """Show the objects that clusters still have to get or lose, by the latest status."""
+    """Show the pending object changes in the latest status."""
     if place.remote is None and not has_store(place.state):
         raise Stop(
             exit_codes.ERROR, f"there is nothing in {place.state} yet: `failover run` has not run there"
@@ -26,7 +26,7 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
 
 
 def _members(place: Place) -> frozenset[str] | None:
-    """The clusters of the policies as they are now: the status may be older. None if the folder does not tell."""
+    """Return the clusters in the policy files, which may be newer than the status. None if unknown."""
     from failover.model.errors import PolicyError
     from failover.policy import load
 

@@ -1,4 +1,4 @@
-"""Follows an old writer while a person clones it anew, until it is a standby database."""
+"""Watches an old database primary (writer) while a person rebuilds it as a standby database."""
 
 import time
 

@@ -19,7 +19,7 @@ from failover.model.scratch_names import scratch_root
 
 
 def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -> int:
-    """Exit 3 where an assumption fails, or could not be seen."""
+    """Run the selftest. Returns exit code 3 if an assumption about the provider fails or cannot be checked."""
     (entry,) = chosen_zones(policy_of(place).policy, [zone])
     switch = CAPABILITIES[entry.provider].switch
     restates = switch and vendor_of(entry).restates

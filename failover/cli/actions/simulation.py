@@ -26,11 +26,11 @@ OPTIONS_TOGETHER = {
     "seed": {"faults", "log", "shrink", "save", "hours"},
     "seeds": {"faults", "processes", "marks", "hours", "digests", "unfixed"},
 }
-"""By the option that says what is played: which others mean something with it. Without any of them it is `--seeds`."""
+"""The options allowed with each option that selects what to simulate. The default is `--seeds`."""
 
 
 def check_together(**asked: Any) -> None:
-    """Whether what was asked for belongs together: nothing is left out in silence. Raises Stop (64)."""
+    """Reject options that would otherwise be silently ignored. Raises Stop (64)."""
     given = [name for name, value in asked.items() if value or (name == "seed" and value is not None)]
     played = next((name for name in OPTIONS_TOGETHER if name in given), "seeds")
     strange = [f"--{name}" for name in given if name not in {played, *OPTIONS_TOGETHER[played]}]
@@ -53,9 +53,9 @@ def simulate(
     unfixed: Path | None,
     output: render.Format,
 ) -> int:
-    """Play seeds, each for so many `hours` (0: some minutes).
+    """Simulate each seed for `hours` (0: a few minutes).
 
-    Returns 1 for a finding that the list `unfixed` does not name, or, if `marks` are asked for, something was met too seldom.
+    Returns 1 for a finding that `unfixed` does not list or, with `marks`, if a situation occurred too rarely.
     """
     from failover.lab.simulation.faults import FAULTS
     from failover.lab.simulation.sweep import sweep
@@ -112,7 +112,7 @@ def list_faults(output: render.Format) -> None:
 
 
 def _no_fault(name: str, faults: Iterable[str]) -> str:
-    """Why this kind cannot be drawn."""
+    """Explain why a seed cannot use the fault with this name."""
     from failover.lab.simulation.faults.scripted import SCRIPTED
 
     if name in SCRIPTED:

@@ -100,9 +100,9 @@ def _user_at(place: Place) -> User | None:
 
 
 def _essence(found: Status, text: str, output: render.Format) -> str:
-    """What has to change before the status is written again: the text without durations and column widths.
+    """Return the text without durations and column widths, so that a watch prints only real changes.
 
-    For a program: the document without the fields that change all the time.
+    For JSON and YAML, use the document without its constantly changing fields.
     """
     if render.is_machine_format(output):
         text = json.dumps(without_volatile_fields(found))
@@ -124,7 +124,7 @@ def healthy(status: Status) -> bool:
 
 
 def without_volatile_fields(value: Any) -> Any:
-    """The document without the fields that change while nothing happens: ages, votes, repeated readings."""
+    """Drop the fields that change while nothing happens: ages, votes and repeated inventories."""
     if isinstance(value, dict):
         well = value.get("verdict") == "HEALTHY"
         return {

@@ -26,7 +26,7 @@ from failover.store.errors import NoStore
 
 
 def _rows(place: Place, route: api.Route[api.Zones], zones: Sequence[str]) -> list[dict[str, Any]]:
-    """A remote client has no keys, so the controller asks for it."""
+    """Query the zones. A remote client has no provider credentials, so it goes through the controller."""
     if place.remote is not None:
         return list(command(place, route, api.Zones(zones=list(zones)))["results"])
     check = zone_status if route is api.ZONE_STATUS else zone_verification
@@ -36,7 +36,7 @@ def _rows(place: Place, route: api.Route[api.Zones], zones: Sequence[str]) -> li
 
 
 def _decided(place: Place) -> Decided:
-    """A journal that is missing or damaged is no error here."""
+    """Read the runs' DNS decisions from the journal. A missing or damaged journal gives "unknown"."""
     try:
         with place.reader() as reader:
             return Decided(runs=tuple(journal_state(reader).runs.values()))
@@ -50,16 +50,16 @@ def show_status(place: Place, zones: Sequence[str], output: render.Format) -> in
 
 
 def show_verification(place: Place, zones: Sequence[str], output: render.Format) -> int:
-    """Compare each server with the primary, one row a server, and the primary with the runs in the journal.
+    """Compare each name server with the primary, and the primary with the runs in the journal.
 
-    LAG is how long after a change the server was first seen to serve it, in the last run that checked.
-    Exit 3 where one that answers differs, or none answers, or the primary has drifted.
+    LAG is how long after a change the server was first seen to serve it, in the last run that checked. Exit 3 if a server's
+    answer differs, no server answers, or the primary has drifted.
     """
     return write_servers(_rows(place, api.ZONE_VERIFY, zones), output)
 
 
 def show_history(place: Place, name: str, limit: int, output: render.Format) -> None:
-    """Newest last. Raises UsageError for a name that is neither in the journal nor a zone or a name of the policies."""
+    """Show record changes, newest last. Raises UsageError for a zone or DNS name in neither journal nor policy."""
     rows, known = list[dict[str, Any]](), set[str]()
     with place.reader() as reader:
         for row in record_change_rows(newest_first(reader)):

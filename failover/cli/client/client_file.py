@@ -21,9 +21,10 @@ FIELDS = ("name", "fleet", "controllers", "ca", "caFile", "token", "tokenFile", 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClientContext:
-    """`fleet`: what the controllers must call themselves; "" for any. `ca`: PEM; "" for the system's. `lab`: its folder, for a lab.
+    """The settings for connecting to one fleet's controllers.
 
-    `ca_source`: where the user sets the CA, for messages.
+    `fleet`: the fleet name that they must report; "" for any. `ca`: PEM; "" for the system's CAs. `lab`: the lab's directory,
+    if any. `ca_source`: where the user sets the CA, for messages.
     """
 
     name: str
@@ -40,7 +41,7 @@ def is_token(text: str) -> bool:
 
 
 def address_problem(url: str) -> str:
-    """Why a text is no address of a controller; "" if it is one."""
+    """Explain why `url` is not a valid controller address, or return ""."""
     try:
         parts = urlsplit(url)
         _ = parts.port, (parts.hostname or "").encode("idna")
@@ -81,7 +82,7 @@ def _private_text(file: Path, what: str) -> str:
 
 
 def _text_of(data: bytes, file: Path) -> str:
-    """Reads a character that looks like a space as one, and says so. Raises LocalFault."""
+    """Decode the file, replacing look-alike spaces with plain spaces and warning of them. Raises LocalFault."""
     if data.isascii() and b"\0" not in data:
         return data.decode()
     from failover.policy import text  # the package takes long to load, and most files need none of it
@@ -96,7 +97,7 @@ def _text_of(data: bytes, file: Path) -> str:
 
 
 def _mistake(file: Path, text: str, error: Exception) -> str:
-    """Where the text is no YAML, and why. It quotes no value: that may be the token."""
+    """Describe a YAML error and its position, without quoting values, which may include the token."""
     from failover.policy.marked import Source
     from failover.policy.yaml_mistakes import explained, stopped_at
 
