@@ -105,7 +105,9 @@ def _about(verdict: Verdict, state: HealthState, policy: Policy, now: Now) -> It
 
 
 def _gray(verdict: Verdict, policy: Policy) -> Iterator[_Found]:
-    """Many errors also cost "up" votes, so the verdict is UNKNOWN or PATH_PROBLEM. The error share is reported all the same."""
+    """Reports a high error rate as a gray failure, even when the errors have cost so many "up" votes that the verdict is UNKNOWN
+    or PATH_PROBLEM.
+    """
     if verdict.kind not in (VerdictKind.UNKNOWN, VerdictKind.PATH_PROBLEM):
         return
     if verdict.missed_percent > policy.fleet.timing.objective.errors_percent:

@@ -1,9 +1,12 @@
-"""The confirm clock: automation may act only after a quorum has seen an outage for this long without a successful probe.
+"""Confirms outages: automation may act only after a quorum has seen an outage for the policy's `confirm` time. The "confirm clock"
+measures that time.
 
-In a large panel (five vantages, quorum 3, all reporting) the clock starts when every outside vantage has failed once, and the
-further failures that `fall` asks for run beside it. Elsewhere it starts with the "down" votes: so `confirm` comes after the
-`fall` failures, also in profile `fast`, 3 s + 2 s. Any successful outside probe resets it to zero. Where only a cordon or an
-abstention silenced the vantage that dissented, the clock starts now and never in the past.
+With many vantages (five, quorum 3, all reporting), the clock starts when every outside vantage has failed once, and runs while
+the remaining `fall` failures are counted. Otherwise the clock starts with the "down" votes, after the `fall` failures: 3 s + 2
+s in profile `fast`.
+
+Any successful outside probe resets the clock. If a dissenting vantage is cordoned or abstains, the clock starts now and is
+never backdated.
 """
 
 from msgspec import Struct

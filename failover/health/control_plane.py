@@ -1,12 +1,11 @@
-"""Judges the control plane of a cluster whose API server does not talk to every vantage.
+"""Judges the control plane of a cluster whose API server is "hidden": some vantages cannot probe it.
 
-Vantages ask `/readyz` without credentials. Kubernetes documents that its status tells the readiness: 200 is ready, 500 is not. 401
-and 403 tell nothing of it: K3s, RKE2 and hardened API servers send them before they look at `/readyz`, with or without their etcd.
-And a private endpoint lets few networks in. A vantage that gets no word about the readiness, while the controller reads the same
-API server, abstains.
+Vantages request `/readyz` without credentials: 200 means ready, 500 not ready. 401 and 403 say nothing about readiness, because
+K3s, RKE2 and hardened API servers send them even when etcd is down. A private endpoint may not answer at all. A vantage
+abstains if it gets no readiness answer while the controller can read the same API server.
 
-In its place counts the controller's own reading, which goes the way that changes go. A success says "up". A failure says nothing:
-one place alone never makes a control plane "down" (I1, I3).
+The controller's own inventory request (a `reading`), which takes the same path as changes, then replaces that vote. A success
+counts as "up". A failure is ignored: a single location never makes a control plane "down" (I1, I3).
 """
 
 from collections.abc import Collection, Mapping
@@ -24,7 +23,7 @@ from failover.model.timing import Timing
 from failover.model.verdict import SignalState, Vote
 
 SILENT_INTERVALS = 2
-"""A vantage that had an answer this recently may have one again: the reading may be older than the outage."""
+"""A vantage that had an answer within this many intervals does not abstain yet: the controller's inventory may predate the outage."""
 
 ABOUT_READINESS = (Outcome.OK, Outcome.SERVER_ERROR, Outcome.WRONG_ANSWER)
 
@@ -32,7 +31,9 @@ ABOUT_READINESS = (Outcome.OK, Outcome.SERVER_ERROR, Outcome.WRONG_ANSWER)
 def note_hidden(
     state: HealthState, touched: Collection[SignalKey], readings: Mapping[ClusterName, float], now_mono: float
 ) -> HealthState:
-    """Notes from which vantages an API server hides. `readings`: when the controller last read each cluster (monotonic seconds)."""
+    """Records which vantages cannot probe each API server. `readings`: when the controller last read each cluster (monotonic
+    seconds).
+    """
     assert state.layout is not None
     timing = state.layout.policy.fleet.timing
     found: dict[ClusterName, frozenset[VantageName]] = {}
@@ -66,7 +67,7 @@ def _succeeded(control: Series) -> bool:
 
 
 def _tells_nothing(control: Series, read_mono: float, timing: Timing) -> bool:
-    """Was the vantage without a word about the readiness both before and after the controller read the API server?"""
+    """Whether the vantage got no readiness answer, both before and after the controller read the API server."""
     if control.heard_mono - timing.timeout_s < read_mono:
         return False
     if (
@@ -79,7 +80,9 @@ def _tells_nothing(control: Series, read_mono: float, timing: Timing) -> bool:
 
 
 def _reaches_the_cluster(state: HealthState, key: SignalKey, name: VantageName, now_mono: float) -> bool:
-    """Is the vantage's own network well? It reaches the clients' endpoint there; or no vantage ever had an answer of this API server."""
+    """Whether the vantage's own network can be ruled out: the vantage reaches the cluster's endpoint, or no vantage has ever
+    probed this API server successfully.
+    """
     assert state.layout is not None
     data = state.series.get((key[0], key[1], Signal.DATA_PLANE.value), {}).get(name)
     if data is not None and data.vote(now_mono, state.layout.policy.fleet.timing) is Vote.UP:
@@ -88,7 +91,7 @@ def _reaches_the_cluster(state: HealthState, key: SignalKey, name: VantageName, 
 
 
 def _votes_again(control: Series, now_mono: float, timing: Timing) -> bool:
-    """Does the vantage vote again, by answers about the readiness?"""
+    """Whether the vantage gets enough readiness answers to vote again."""
     return (
         control.latest is not None
         and control.latest.outcome in ABOUT_READINESS
@@ -97,7 +100,7 @@ def _votes_again(control: Series, now_mono: float, timing: Timing) -> bool:
 
 
 def without_hidden(seats: tuple[Seat, ...], hidden: Collection[VantageName]) -> tuple[Seat, ...]:
-    """The seats for a control plane: vantages from which it hides abstain."""
+    """Returns the voters for a control plane, with the `hidden` vantages marked as abstaining."""
     return tuple(
         replace(seat, abstains=HIDDEN) if seat.vantage in hidden and not seat.abstains else seat
         for seat in seats
@@ -105,7 +108,9 @@ def without_hidden(seats: tuple[Seat, ...], hidden: Collection[VantageName]) -> 
 
 
 def with_reading(counted: Tally, seats: tuple[Seat, ...], read_until: float) -> Tally:
-    """The count where the controller has read the API server, which holds until `read_until`: "up" in place of those that abstain."""
+    """Returns the tally with an "up" vote for each hidden vantage, because the controller has read the API server. Valid until
+    `read_until`.
+    """
     view = counted.view
     instead = sum(seat.abstains == HIDDEN for seat in seats)
     if view.state is not SignalState.DOWN and counted.up_votes + instead >= view.quorum:

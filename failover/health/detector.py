@@ -114,7 +114,9 @@ class _Round(Struct, frozen=True, kw_only=True):
     readings: Mapping[ClusterName, float]
 
     def control(self, watched: JudgedCluster, seats: tuple[Seat, ...], before: Tally | None) -> Tally:
-        """Counts a control plane. The controller's own reading counts in place of vantages that cannot ask it."""
+        """Counts the votes on a control plane. The controller's own inventory replaces the votes of vantages that cannot probe the
+        API server.
+        """
         key, hidden = watched.control_key, self.state.hidden.get(watched.cluster)
         if not hidden:
             return self.tally(key, Signal.CONTROL_PLANE, seats, before)

@@ -35,7 +35,9 @@ class DurableHistory:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HiddenApiServer:
-    """The vantages that cannot or may not ask a cluster's API server. Without it their silence would look like an outage."""
+    """The vantages that cannot or may not probe a cluster's API server. Saved so that their silence does not look like an outage
+    after a restart.
+    """
 
     cluster: ClusterName
     vantages: tuple[VantageName, ...]

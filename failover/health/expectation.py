@@ -52,7 +52,7 @@ BLIPS_PER_YEAR = 365.25
 BLIP_MEAN_S = 30.0
 YEAR_S = 365.25 * 86_400.0
 STEPS = 400
-"""Of the quadratures: the integrands are smooth but for a few kinks."""
+"""Steps of the numerical integration. The integrands are smooth except for a few kinks."""
 _NORMAL = NormalDist()
 
 
@@ -78,7 +78,7 @@ def detection_s(timing: Timing, *, outside: int, quorum: int, silent: bool, shar
 
 
 def predicted_detection_s(fleet: Fleet, region: RegionName) -> float:
-    """For a promise: the region is silent, and 99 of 100 losses are confirmed sooner."""
+    """The detection time to compare with an objective: the 99th percentile, in seconds, for a region whose probes time out."""
     outside = len(fleet.outside_vantages(region))
     return detection_s(fleet.timing, outside=outside, quorum=fleet.quorum, silent=True, share=0.99)
 

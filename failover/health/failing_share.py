@@ -58,10 +58,10 @@ def note_probe(
     after_success: bool,
     interval_s: float,
 ) -> FailingShare | None:
-    """The share with one more probe; None while no probe of the last ten minutes failed, as for most clusters.
+    """Adds one probe to the statistics. Returns None if no probe failed in the last ten minutes, as for most clusters.
 
-    `began`: the first probe of the series; all between it and the first failure were answered.
-    `after_success`: the previous probe succeeded.
+    `began`: time of the series' first probe; all probes from then to the first failure succeeded. `after_success`: the previous
+    probe succeeded.
     """
     failed = observation.outcome.counts_as_failure
     if known is None and not failed:

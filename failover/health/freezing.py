@@ -1,7 +1,8 @@
-"""Freezes all automation while more regions began to fail at once than the policy allows (I6).
+"""Freezes all automation when more regions begin to fail at once than the policy allows (I6).
 
-Many regions that fail in the same moment look like a mistake of our own. Regions that fail one after the other do not, and a region
-that was moved away from is no news. Only failures that a vantage has seen count: silence is no evidence (I1).
+Simultaneous failures suggest a fault in the monitoring. Regions that fail one after another do not start a freeze, nor do
+regions that traffic has already left. A "wrong" region is one that appears to fail. Only failures that a vantage has seen
+count: missing data is no evidence (I1).
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -82,7 +83,7 @@ def _suspects(
 
 
 def failed_at_once(wrong: Mapping[RegionName, WrongRegion], apart_s: float) -> frozenset[RegionName]:
-    """The most regions that failed at once: each first failure less than `apart_s` after the one before.
+    """The largest group of regions that failed at once: each began to fail less than `apart_s` after the previous one.
 
     A region without a first failure may have failed at any time, so it always counts.
     """

@@ -58,7 +58,7 @@ def keep_time(state: HealthState, policy: Policy, now: Now) -> HealthState:
 
 
 def after_clock_jump(judgement: Judgement, state: HealthState, policy: Policy, now: Now) -> Judgement:
-    """The judgement with the warm-up that the next one will begin, if the wall clock has jumped since it was made."""
+    """Returns the judgement marked as warming up, if the wall clock has jumped since the judgement was made."""
     if abs((origin_of(now) - state.origin).total_seconds()) <= CLOCK_JUMP_S:
         return judgement
     return replace(judgement, warm_up=warmup.describe(keep_time(state, policy, now), policy, now))
@@ -221,10 +221,10 @@ def _in_order(received: tuple[Received, ...]) -> list[Received]:
 
 
 def _boot(boots: Boots | None, observation: Observation, measured_mono: float) -> Boots:
-    """Follows the boot that measured last.
+    """Tracks a vantage's current boot (process start): the boot with the newest measurement.
 
-    An earlier boot comes back if it goes on counting: then the later one was a second process, or forged, and must not silence
-    the vantage for good.
+    An earlier boot becomes current again if its sequence keeps rising. The later boot was then a second process, or forged, and
+    must not silence the vantage permanently.
     """
     boot_id, sequence = observation.boot_id, observation.sequence
     if boots is None:

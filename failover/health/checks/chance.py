@@ -1,11 +1,15 @@
-"""Tells failures that exceed a limit from bad luck. Drills (`stopAt`) and the page for failing clients share this test."""
+"""Tests whether a failure rate really exceeds a limit, or could be bad luck. Drills (`stopAt`) and the page for failing clients
+share this test.
+"""
 
 import math
 from functools import lru_cache
 
 FAILURES_MIN, VANTAGES_MIN = 3, 2
 BY_CHANCE = 0.001
-"""Failures are too many if a share at the limit would bring so many this rarely."""
+"""Significance level: failures exceed the limit if a failure rate at the limit would produce that many with less than this
+probability.
+"""
 
 
 @lru_cache(maxsize=4096)

@@ -13,9 +13,13 @@ STILL_S = 10.0
 QUIET_S = 20.0
 """Failures with a shorter pause between them count as one stretch."""
 RECOVERY_BY_CHANCE = 0.0001
-"""A failure is over after so many passes in a row that it would bring them this rarely: 4 if all requests failed, 31 if a quarter did."""
+"""A failure ends when the consecutive passes are this improbable at the observed failure rate: 4 passes if all requests failed, 31
+if a quarter did.
+"""
 RECOVERY_OF_A_PAGE = 0.000001
-"""The same once it has lasted for a minute: a page that ends by chance would be sent again."""
+"""Replaces `RECOVERY_BY_CHANCE` once a failure has lasted a minute. Stricter, because a page that resolves by chance would be sent
+again.
+"""
 DOUBT = 2
 """Passes that are added to the estimate of the failing share: three failures in a row do not show that every request fails."""
 SAMPLES_MAX = 240
@@ -125,9 +129,10 @@ class CheckSeries:
         self.lasting = self.failing and (self.lasting or self._has_lasted(failed, now_mono))
 
     def _has_lasted(self, failed: list[CheckSample], now_mono: float) -> bool:
-        """A stray failure some minutes ago does not make a new failure old: the first half of the minute needs one too.
+        """Whether the failure has lasted a minute, which is long enough to page.
 
-        Nor does a failure that has just ended page: a request must have failed in the last seconds.
+        Requests must have failed both early in that minute and in the last seconds. This excludes a stray failure some minutes
+        ago, and a failure that has just ended.
         """
         ages = [now_mono - one.at_mono for one in failed]
         early = any(LASTING_S / 2 < age <= 1.5 * LASTING_S for age in ages)
