@@ -1,4 +1,4 @@
-"""The live page and a run's report as HTML, from the store alone.
+"""Renders the live status page and run reports as HTML, using only the store.
 
-It runs in a process of its own, changes nothing, and loads nothing from other hosts.
+The dashboard runs in its own process, is read-only, and loads nothing from other hosts.
 """

@@ -69,7 +69,7 @@ def secret_in(header: str) -> str:
 
 
 class Login:
-    """Admits the password, and the tokens of users as the acting controller has stored them."""
+    """Accepts the dashboard password, or a user token that the leader has stored."""
 
     def __init__(self, state: Path, password: str) -> None:
         self._state, self._password = state, password
@@ -77,7 +77,7 @@ class Login:
         self._read_at = float("-inf")
 
     def users(self) -> list[User]:
-        """It blocks. While the store cannot be read, the last known users stay."""
+        """The stored users, or the last known users while the store is unreadable. Blocking."""
         if time.monotonic() - self._read_at >= USERS_EVERY_S:
             with suppress(NoStore, OSError, msgspec.ValidationError), open_reader(self._state) as reader:
                 self._users = msgspec.convert(reader.document("users") or [], list[User])
@@ -85,7 +85,7 @@ class Login:
         return self._users
 
     def admits(self, header: str) -> bool:
-        """It blocks."""
+        """Whether the `Authorization` header has the password or an unexpired token. Blocking."""
         given = secret_in(header)
         if self._password and hmac.compare_digest(given.encode(errors="replace"), self._password.encode()):
             return True

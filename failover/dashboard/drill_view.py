@@ -1,4 +1,4 @@
-"""The pictures of a drill's report: its phases on one axis of time, and twelve months."""
+"""Lays out the charts of a drill report: a timeline of phases and a twelve-month trend."""
 
 from dataclasses import dataclass
 from datetime import timedelta
@@ -35,7 +35,7 @@ class Trend:
 
 
 def bars_of(made: DrillReport) -> list[tuple[str, list[Bar]]]:
-    """The way out has an axis of its own, because a hold of minutes would shrink its phases to lines."""
+    """Titled bar charts of the phases. The move away gets its own chart, because a hold of minutes would dwarf its phases."""
     out = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase not in AFTERWARDS]
     later = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase in AFTERWARDS]
     away = [("way out", 0.0, later[0][1])] if later else []

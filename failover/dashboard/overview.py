@@ -1,4 +1,4 @@
-"""Chooses and orders what the live page shows of a status. All judgements come from its conditions."""
+"""Selects and sorts the parts of a status that the live page shows. All judgements come from the status's conditions."""
 
 import re
 from collections.abc import Sequence
@@ -57,7 +57,7 @@ class Headline:
 
 
 def headline(status: Status, conditions: Sequence[Condition]) -> Headline:
-    """The headline of `failover status`. It begins with the clients while a name holds a dead address."""
+    """The headline of `failover status`, prefixed with "Clients fail" while a DNS name has a dead address."""
     word, sentence = headline_of(status, conditions)
     first, rest = [*_SENTENCE_ENDS.split(sentence, 1), ""][:2]
     worst = min(conditions, key=lambda one: one.rank, default=None)
@@ -79,7 +79,7 @@ def headline(status: Status, conditions: Sequence[Condition]) -> Headline:
 
 
 def dead_in(application: ApplicationRow) -> list[str]:
-    """Clusters to which its names send clients, and which do not serve them."""
+    """The clusters that are in the application's DNS records but do not serve."""
     return [one["cluster"] for one in application["clusters"] if one.get("published") and not one["serves"]]
 
 
@@ -89,7 +89,7 @@ def databases(status: Status) -> list[DatabaseRow]:
 
 
 def promises(status: Status) -> list[ObjectiveRow]:
-    """Broken ones come first."""
+    """The recovery objectives, missed objectives first."""
     found = status["drills"]["promises"] if "drills" in status else []
     return sorted(found, key=lambda one: not drill_texts.is_broken(one))
 
@@ -103,7 +103,7 @@ def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
 
 
 def foremost_run(status: Status, now: float) -> RunRow | None:
-    """An open run, or else one that has just ended. Preparations come last."""
+    """The run to highlight: an open run, or else a run that just ended. Pre-scaling has the lowest priority."""
     found = [run for run in status["runs"] if run["state"] in OPEN]
     found = found or [
         run
@@ -212,7 +212,7 @@ class Prospect:
 
 
 def prospects(status: Status) -> list[Prospect]:
-    """The worst first."""
+    """The predicted result of losing each region, worst first."""
     found = map(_prospect, (status.get("outlook") or {}).get("regions", ()))
     return sorted(found, key=lambda one: ("down", "ask", "up").index(one.icon))
 

@@ -53,7 +53,7 @@ def _plain(value: Any) -> Any:
 
 
 def _prose(text: str, stale: bool = False) -> Markup:
-    """Sentences with `code`. Each part that names a command is an offer, and a stale page has no offers."""
+    """Renders text with `code` spans as HTML. Parts that suggest a command ("offers") are omitted on a stale page."""
     found = []
     for sentence in _SENTENCE_ENDS.split(one_line(text, PROSE_MAX)):
         for part in (*_ASIDE.split(sentence), " "):
@@ -134,7 +134,7 @@ def _offline(template: str, **values: Any) -> str:
 
 
 def offline_report(run: RunView, promises: Sequence[Promise] = ()) -> str:
-    """`promises`: what clients saw of the loss that it has answered."""
+    """A run's report as one HTML file. `promises`: the outage's impact on clients."""
     return _offline("run.html", run=run, at=None, promises=promises)
 
 

@@ -28,7 +28,7 @@ VIEWERS_MAX = 256
 
 
 def dashboard_app(state: Path, admission: Login | None = None) -> web.Application:
-    """Without an admission, only requests for a loopback name are answered."""
+    """Builds the web application. Without `admission`, only requests with a loopback `Host` are answered."""
     source, worker = StoreSource(state), ThreadPoolExecutor(max_workers=1)
 
     @web.middleware

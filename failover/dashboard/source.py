@@ -1,4 +1,4 @@
-"""Reads the store for each page. One thread uses it."""
+"""Builds each dashboard page from the store. Used by a single thread."""
 
 import time
 from pathlib import Path
@@ -32,7 +32,7 @@ class StoreSource:
         self._runs: dict[str, tuple[list[JournalEntry], RunView]] = {}
 
     def overview(self, user: User | None = None) -> pages.HtmlPage:
-        """While the store cannot be read, the last status stands in grey under the reason."""
+        """The overview page. While the store is unreadable, shows the error above the last status in grey."""
         now = time.time()
         try:
             with open_reader(self._state) as reader, of_this_version():

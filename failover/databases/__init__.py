@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 
 
 class OpenDrivers:
-    """The drivers of a policy's databases. `closed`: why one could not be opened.
+    """The open drivers of a policy's databases. `closed`: the error of each driver that failed to open.
 
-    `clusters`: one mapping for good, so that a driver goes on with a cluster that was opened anew.
+    `clusters` is updated in place, so that drivers see reopened clusters.
     """
 
     def __init__(self, clock: Clock) -> None:

@@ -1,4 +1,4 @@
-"""Reads the Kubernetes objects of applications in the clusters: for a deploy, and where some of what was deployed is missing."""
+"""Reads applications' Kubernetes objects from the clusters, to plan a deploy and to find deployed objects that are missing."""
 
 import asyncio
 from collections.abc import Collection, Iterable
@@ -37,7 +37,7 @@ ALL_EVERY_S = 60.0
 async def read_objects(
     context: Context, releases: Iterable[Release], clusters: Iterable[ClusterName] | None = None
 ) -> tuple[ClusterObjects, ...]:
-    """What stands in each cluster of these releases. One that does not answer has `taken_mono` None, and delays no other."""
+    """The state of these releases' objects in each cluster. An unreachable cluster has `taken_mono` None and delays no other."""
     releases = tuple(releases)
     asked = {name for release in releases for name in release.clusters}
     chosen = sorted(asked if clusters is None else asked & set(clusters))
@@ -130,10 +130,10 @@ async def read_target_objects(context: Context, sources: Collection[ClusterName]
 
 
 class ObjectWatch:
-    """Keeps `Context.seen_objects` up to date: the clusters that lack something of what was deployed.
+    """Keeps `Context.seen_objects` up to date for the clusters that lack deployed objects.
 
-    Inventory and ledger tell where a workload is missing, or something never came. That somebody deleted another object only
-    a reading of all of them tells: this happens rarely, and again at once where something was missing.
+    The inventory and ledger reveal missing workloads and objects that were never deployed. Other deleted objects are found only
+    by reading all objects. That happens rarely, but is repeated at once where an object was missing.
     """
 
     def __init__(self, context: Context) -> None:
@@ -180,8 +180,8 @@ class ObjectWatch:
         }
 
     def _is_being_filled(self, cluster: ClusterName) -> bool:
-        """Whether a deploy is bringing objects there just now: each reading would compare all of them again. In an outage, and where
-        a workload is gone that was there, nothing but a reading will do.
+        """Whether to skip this cluster because a deploy is applying objects there, and each read would compare them all again.
+        Always False during an outage or after a workload has disappeared.
         """
         context = self._context
         if any(verdict.kind.no_longer_serves for verdict in context.judgement.verdicts):
@@ -200,8 +200,8 @@ class ObjectWatch:
         return any(state.exists and state.ref.workload in gone for state in reading.states)
 
     def _lacks(self, release: Release, cluster: ClusterName) -> bool:
-        """Whether a cluster that can be asked lacks an object or its version by the ledger, or a workload by its inventory, or may do so
-        because the last reading failed.
+        """Whether a reachable cluster lacks an object, version or workload according to the ledger and inventory. Also True if the
+        last read failed.
         """
         context = self._context
         seen, owned = context.observed.inventories.get(cluster), context.ledger.owned.get(cluster, {})

@@ -1,4 +1,4 @@
-"""Turns what RDS says of a global cluster and of one DB cluster into that member's role."""
+"""Derives a database member's role from the RDS descriptions of its DB cluster and the global cluster."""
 
 from dataclasses import dataclass
 from typing import Any
@@ -72,7 +72,7 @@ class Description:
 
 
 def look_of(found: Description, writers_version: str) -> Look:
-    """Without the estimate and the source. `writers_version`: "" if the writer was never seen."""
+    """The member's state, without lag estimate and replication source. `writers_version`: "" if the writer was never seen."""
     name, whole = found.own.get("DBClusterIdentifier"), found.whole.get("GlobalClusterIdentifier")
     if found.entry is None:
         sentence = f"{name} is no member of the global cluster {whole}: correct the policy, or add it there"

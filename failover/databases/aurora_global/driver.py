@@ -1,4 +1,6 @@
-"""The DatabaseDriver port for Aurora Global Database. One call moves the writer, and nothing fences before it."""
+"""The DatabaseDriver for Aurora Global Database. A single RDS call moves the writer, with no fencing beforehand. A "look" is one
+poll of a member's state.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -20,9 +22,9 @@ from failover.model.ports import Clock
 from failover.model.replication import ESTIMATE_AGE_MAX_S, Look, MemberRole
 
 DESCRIBE_EVERY_S, WHILE_MOVING_S = 5.0, 1.0
-"""RDS limits the requests of a whole account, so one answer serves the looks of this time."""
+"""How long an RDS response is cached, because RDS rate-limits the whole account."""
 MOVING_S = 30.0
-"""After a call of ours, a region may take a while to show the move."""
+"""How long a region may take to show a requested switchover or failover."""
 LAG_EVERY_S = 60.0
 """CloudWatch has one value a minute, and charges for each request."""
 LAG_PATIENCE_S = 1.0
@@ -31,7 +33,7 @@ Answer = TypeVar("Answer")
 
 
 class Paced(Generic[Answer]):
-    """Shares one question among its callers, and keeps its answer or error for a while. A caller that gives up ends nothing."""
+    """Shares one request among callers and caches its result or error. A caller that gives up does not cancel the request."""
 
     def __init__(self, ask: Callable[[], Awaitable[Answer]], clock: Clock) -> None:
         self._ask, self._clock = ask, clock
@@ -107,7 +109,7 @@ class AuroraDriver:
         )
 
     async def _estimate(self, watched: WatchedMember) -> Estimate | None:
-        """A failure of CloudWatch fails no look: the last estimate stands, and grows old."""
+        """The member's estimated recovery point. If CloudWatch fails, returns the last estimate."""
         asking = watched.points.within(LAG_EVERY_S)
         if not asking.done():
             await asyncio.wait([asking], timeout=LAG_PATIENCE_S)
@@ -138,7 +140,7 @@ class AuroraDriver:
         return next((one.cluster for one in members if [one.region, one.name.lower()] == place), None)
 
     async def promote(self, permit: Permit, change: DatabaseChange) -> None:
-        """Neither call has an idempotency token, so RDS is asked anew before it."""
+        """Requests a switchover or failover. Neither has an idempotency token, so the state is read again first."""
         member = self._database.member(change.cluster)
         try:
             found = await self._describe(member)
@@ -181,7 +183,7 @@ class AuroraDriver:
         raise Rejected("Aurora makes a cluster a copy by itself, in a switchover or after a failover")
 
     async def check(self) -> tuple[RightProblem, ...]:
-        """RDS has no dry run, so the rights to switch over and to fail over stay unproven."""
+        """Finds setup problems. RDS has no dry run, so the switchover and failover permissions are not tested."""
         found = await asyncio.gather(*map(self._problem, self._database.members))
         problems = tuple(one for one in found if one is not None)
         return (

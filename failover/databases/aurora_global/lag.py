@@ -1,4 +1,4 @@
-"""Estimates from CloudWatch's lag of a secondary cluster the time up to which it has all writes."""
+"""Estimates a secondary cluster's recovery point, the time up to which it has all writes, from CloudWatch lag metrics."""
 
 import re
 from collections.abc import Sequence
@@ -61,7 +61,9 @@ async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_ver
 def estimated(
     before: Estimate | None, points: Sequence[Point], writer_seen: datetime | None
 ) -> Estimate | None:
-    """A time that was reached stays reached. The lag counts as of the writer's last answer: after its death it only grows."""
+    """Updates the estimate. The recovery point never moves back. The lag is taken at the writer's last response, because lag only
+    grows once the writer is dead.
+    """
     if not points:
         return before
     until = max(one.at - one.lag for one in points)

@@ -24,7 +24,7 @@ from failover.model.errors import (
 
 CONNECT_S, READ_S = 3.0, 10.0
 THREADS = 3
-"""A look, the lag and a change. Each region has its own, so that a dead one holds up no other."""
+"""One thread each for polling, lag and a change. Pools are per region, so a dead region delays no other."""
 MISSING = {
     "GlobalClusterNotFoundFault": "the account has no such global cluster; check `globalCluster`",
     "DBClusterNotFoundFault": "the region has no such DB cluster; check the member's `name` and `region`",
@@ -110,7 +110,7 @@ def _translate(error: Exception, region: str, action: str, *, sent: bool) -> Tar
 
 
 def _answered(response: dict[str, Any], region: str, action: str, *, sent: bool) -> TargetError:
-    """Only a refusal of RDS itself is quoted. That of a signature repeats the request, with its session token."""
+    """Translates an AWS error response. Only RDS's own refusals are quoted: a signature error echoes the session token."""
     code = str(response["Error"].get("Code", ""))[:80]
     status = int(response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0))
     head = f"{region}: AWS answers {code or status} to {action}"

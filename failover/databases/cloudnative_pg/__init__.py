@@ -1,1 +1,1 @@
-"""CloudNativePG, through the API server: roles and the fence in its Cluster, positions from its instances by the pods' proxy."""
+"""The CloudNativePG driver. Roles and fencing use the Cluster resource, and WAL positions come from the API server's pod proxy."""

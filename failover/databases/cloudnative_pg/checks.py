@@ -1,4 +1,4 @@
-"""Finds what would hinder a move of one member, or undo it. Changes nothing."""
+"""Finds CloudNativePG settings and missing permissions that would block or revert a member's role change. Read-only."""
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""The DatabaseDriver port for CloudNativePG. A look is two requests: the Cluster, and the status of its primary."""
+"""The DatabaseDriver for CloudNativePG. A "look" (poll) reads the Cluster resource and the status of its primary instance."""
 
 import asyncio
 import re
@@ -26,9 +26,9 @@ from failover.model.ports import Clock
 from failover.model.replication import LOOK_TIMEOUT_S, Look, MemberRole
 
 SPARE_S, INSTANCE_MIN_S = 0.6, 0.2
-"""A silent instance is given up so long before the look's own limit."""
+"""A request to an instance times out `SPARE_S` before the whole poll does."""
 STOPPED_FOR_S = 0.5
-"""A server is gone for a moment in a restart too, during which its manager has not read the fence yet."""
+"""Wait before confirming a stop. A restart also stops the server briefly, before its manager has read the fence."""
 RESTART_DUE_S = 120.0
 """The operator puts a restart off while another instance is missing. The member works meanwhile, and counts as steady after this."""
 RESTARTING = frozenset(
@@ -124,7 +124,9 @@ class CloudNativePGDriver:
         return max(INSTANCE_MIN_S, until - self._clock.now().mono)
 
     async def _primary(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
-        """A copy has one too: the instance that follows the source. That it is stopped says nothing of the others."""
+        """The state of the primary instance: in a standby database, the instance that replicates from the source. A stopped
+        primary says nothing about the other instances.
+        """
         if not (pod := settings.status.current_primary):
             return Instance(detail="it has no instance yet")
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
@@ -148,7 +150,9 @@ class CloudNativePGDriver:
         return [name for other, name in self._own_names.items() if other != cluster]
 
     def _source(self, cluster: ClusterName, settings: CnpgSettings) -> ClusterName | None:
-        """A member that has never answered is known by its Cluster's name, or as the only one that is left."""
+        """The member that this member replicates from. A source that never answered is identified by its Cluster's name or by
+        elimination.
+        """
         source = settings.replica.get("source")
         if not settings.is_copy or source == settings.own_name:
             return None
@@ -214,7 +218,7 @@ class CloudNativePGDriver:
     async def _patch(
         self, permit: Permit, change: DatabaseChange, patch: Callable[[CnpgSettings], Patch]
     ) -> None:
-        """Raises Conflict unless the settings are those of the look before."""
+        """Patches the Cluster. Raises Conflict if its settings changed since the preceding poll."""
         cluster, path = change.cluster, path_of(self._members[change.cluster])
         for left in reversed(range(PATCHES_MAX)):
             settings = await self._read(cluster)
@@ -250,7 +254,7 @@ class CloudNativePGDriver:
             return [RightProblem(target=name, sentence=str(error).removeprefix(name).lstrip(": "))]
 
     async def close(self) -> None:
-        """The clusters' connections are not its own."""
+        """Does nothing, because the driver does not own the cluster connections."""
 
 
 def _without_password(sentence: str) -> str:
