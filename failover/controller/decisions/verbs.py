@@ -1,4 +1,4 @@
-"""Turns JSON into the typed requests of `model/api.py`, and binds each route to the verb that carries it out."""
+"""Turns JSON into the typed requests of `model/api.py`, and binds each route to its handler, called a verb."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
@@ -11,16 +11,16 @@ from failover.model.errors import UsageError
 from failover.model.text import one_line
 
 Verbs = dict[str, Callable[[Any, Caller], Awaitable[api.Data]]]
-"""By the name of their route."""
+"""Request handlers by route name."""
 
 
 def verb(route: api.Route[api.Q], carry_out: Callable[[api.Q, Caller], Awaitable[api.Data]]) -> Verbs:
-    """One row of the table. mypy checks that the verb takes the route's request."""
+    """Returns one entry of the handler table. mypy checks that the handler takes the route's request type."""
     return {route.name: carry_out}
 
 
 def read_request(route: api.Route[api.Q], fields: Mapping[str, Any], *, strict: bool = True) -> api.Q:
-    """`strict`: numbers may not come as text. Raises UsageError."""
+    """Converts `fields` to the route's request type. With `strict`, numbers may not be strings. Raises UsageError."""
     try:
         return msgspec.convert(fields, route.request, strict=strict)
     except msgspec.ValidationError as error:

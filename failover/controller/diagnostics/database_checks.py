@@ -1,4 +1,8 @@
-"""`validate --live` for databases: the drivers' own checks, the members' roles and histories, and our manifests. Changes nothing."""
+"""Checks databases for `validate --live`, without changing anything.
+
+Covers the drivers' own checks, the database members' roles and histories, and the manifests that failover deploys. In names, a
+`copy` is a standby database and the `writer` is the primary.
+"""
 
 import asyncio
 import json
@@ -49,7 +53,10 @@ async def check_databases(
 
 
 def scaled_members(policy: Policy) -> Iterator[RightProblem]:
-    """Patroni's fence is 0 replicas, and a workload's replicas are the planner's to set."""
+    """Reports database members that are also an application's workload.
+
+    Patroni is fenced by scaling to 0 replicas, which conflicts with the planner setting a workload's replica count.
+    """
     for database in policy.databases:
         for member in (one for one in database.members if one.stateful_set):
             ref = WorkloadRef(object_kind="StatefulSet", namespace=member.namespace, name=member.stateful_set)
@@ -72,7 +79,7 @@ async def _restarts(policy: Policy, cluster: KubeCluster) -> list[RightProblem]:
 async def check_database(
     database: Database, driver: DatabaseDriver, manifests: Collection[Manifests], clock: Clock
 ) -> list[RightProblem]:
-    """A member that the driver's check has faulted is not named again for its silence."""
+    """Returns one database's problems. A database member that failed the driver's check is not also reported as silent."""
     checked, seen = await asyncio.gather(driver.check(), _watch(database, driver, clock))
     faulted = {one.target for one in checked if not one.warning}
     head = f"database {database.name}"
@@ -95,7 +102,7 @@ async def check_database(
 
 
 async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Replication:
-    """It takes several answers to see that a copy follows."""
+    """Polls the database members. Several answers are needed to see that a standby database replicates."""
     seen = Replication()
 
     async def look(cluster: ClusterName) -> None:
@@ -145,7 +152,7 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[CheckSentence
 
 
 def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
-    """The limits of the policy that a copy cannot meet, because the writer archives too seldom."""
+    """Reports the policy's limits that a standby database cannot meet because the primary archives too seldom."""
     if member.look.role is not MemberRole.COPY or not member.look.from_archive or seen.writer is None:
         return
     if (timeout_s := seen.member(seen.writer).look.archive_timeout_s) is None:
@@ -187,7 +194,10 @@ def _of_roles(database: Database, seen: Replication) -> Iterator[CheckSentence]:
 def _of_manifests(
     database: Database, member: MemberState, manifests: Collection[Manifests]
 ) -> Iterator[CheckSentence]:
-    """A deploy keeps the role of a Cluster that exists. It creates a missing one as its manifest says."""
+    """Warns if the manifests declare a standby or stopped database member as the primary.
+
+    A deploy keeps the role of an existing CloudNativePG Cluster, but creates a missing Cluster as its manifest says.
+    """
     if database.driver is not Driver.CLOUDNATIVE_PG or member.look.configured not in (
         MemberRole.COPY,
         MemberRole.STOPPED,

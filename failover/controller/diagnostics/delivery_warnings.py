@@ -1,4 +1,4 @@
-"""Names the workloads whose replicas a delivery tool would put back, each with the remedy for that tool."""
+"""Warns of workloads whose replica counts Argo CD, Flux or Helm would revert, and gives the remedy for each tool."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -19,12 +19,12 @@ DOUBTS = {
     Certainty.DEFAULT: "1 is also the default",
     Certainty.HIDDEN: "failover wrote it last",
 }
-"""Why an object does not show whether its manifest names the number."""
+"""Reasons why a live object does not show whether its manifest sets the replica count."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Number:
-    """The object whose number a failover changes. `fields`: of its `spec`, the first one always."""
+    """A workload or autoscaler that a failover scales. `fields`: the `spec` fields that may change; the first always does."""
 
     group: str
     kind: str
@@ -41,7 +41,7 @@ class Number:
 
 
 def put_back(state: WorkloadState) -> Iterator[str]:
-    """A sentence for the replicas of a workload, and one for its autoscaler, where a tool would put them back."""
+    """Yields one warning if a tool would revert the workload's replicas, and one if a tool would revert its autoscaler."""
     ref, scaler = state.ref, state.autoscaler
     # A chart with an autoscaler usually leaves the replicas out.
     if state.delivery is not None and (scaler is None or state.delivery.evidence is Certainty.NAMED):

@@ -1,7 +1,7 @@
-"""Asks clusters, zones and databases everything that a failover would need, for `validate --live` and scheduled checks. Changes nothing.
+"""Checks that clusters, zones and databases are ready for a failover, for `validate --live` and scheduled checks. Changes nothing.
 
-The control plane of each cluster is judged as a running controller judges it: by a reading with the credentials of its kubeconfig,
-and by `/readyz` without any, as vantages ask it. The vantages' votes come from the status of a running controller.
+Each control plane is judged as a running controller would: by reading the inventory with the kubeconfig's credentials, and by
+requesting `/readyz` anonymously, as vantages do. The vantages' votes come from the status of a running controller.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 Row = dict[str, Any]
 PATIENCE_S = 10.0
-"""As long as a reading waits: one probe that fails must not come from a busy machine."""
+"""The probe timeout. As long as that of an inventory read, so that a busy machine does not fail the single probe."""
 NAMED_MAX = 5
 COST = "its loss would be `DATA_PLANE_DOWN`, never `DOWN` (docs/concepts.md says what that costs)"
 
@@ -95,7 +95,7 @@ async def _clusters(
     *,
     alone: bool,
 ) -> list[RightProblem]:
-    """Rights, and whether each cluster could be a target. `alone`: no vantages say what they can ask."""
+    """Checks permissions, and whether each cluster could receive replicas. `alone`: no vantage results are available."""
     from failover.probes import ProberSet, build_definitions
 
     servers = {name: cluster.api_server for name, cluster in clusters.items()}
@@ -164,7 +164,7 @@ async def growth_warnings(policy: Policy, name: ClusterName, config: "ClusterCon
 async def check_cluster(
     policy: Policy, name: ClusterName, cluster: Cluster, manifests: Iterable[Manifests] = ()
 ) -> tuple[RightProblem, ...]:
-    """Missing rights, and refused changes."""
+    """Returns the missing permissions and the changes that the cluster refuses."""
     return await cluster.check_rights(
         workloads_at(policy, name),
         fence=policy.fleet.cluster(name).fence is FenceMode.POLICY,
@@ -202,7 +202,7 @@ def _not_ready(answers: dict[ClusterName, ProbeResult]) -> Iterator[RightProblem
 
 
 def _hidden_from_here(answers: dict[ClusterName, ProbeResult]) -> Iterator[RightProblem]:
-    """Clusters that can be read, but tell nothing to this machine without credentials; vantages will hardly hear more."""
+    """Warns of readable clusters whose `/readyz` this machine cannot probe anonymously. Vantages probably cannot either."""
     hidden: dict[str, list[str]] = {}
     for name, result in answers.items():
         if result.outcome not in (Outcome.OK, Outcome.SERVER_ERROR):
@@ -254,7 +254,7 @@ async def check_notifiers(policy: Policy, sender: Sender) -> list[Row]:
 
 
 def seen_by_vantages(status: Status) -> Iterator[RightProblem]:
-    """Vantages that have no vote, and clusters that their votes keep from being a target."""
+    """Reports vantages that cannot vote, and clusters whose verdict keeps them from receiving replicas."""
     if status["warm_up"]:
         yield RightProblem(target="vantages", sentence="are still warming up", warning=True)
         return
@@ -270,7 +270,7 @@ def seen_by_vantages(status: Status) -> Iterator[RightProblem]:
 
 
 def _hides(cluster: ClusterRow) -> bool:
-    """Whether a quorum of vantages could never see its control plane down."""
+    """Whether too few vantages can probe the cluster's API server for a quorum ever to vote it down."""
     for signal in cluster["signals"]:
         if signal["signal"] == Signal.CONTROL_PLANE.value:
             away = sum(vote["reason"] == HIDDEN for vote in signal["votes"])

@@ -19,7 +19,7 @@ _CHECK_TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
 
 
 def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[RightProblem]:
-    """Names that no run could move, and members whose failure only failover would notice."""
+    """Reports DNS names that no run could move, and routing records whose failure only failover would notice."""
     known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     for application in policy.applications:
         for name in (one for one in application.dns if one.zone == state.zone):
@@ -60,7 +60,7 @@ def _unwatched(
 
 
 def _terraform(policy: Policy, application: Application, name: DNSName, member: Member) -> str:
-    """A health check that asks the member's target as the probe does."""
+    """Returns Terraform for a health check that tests the routing record's target as the probe does."""
     entry = next(one for one in policy.fleet.clusters if one.name == member.value)
     probe, record = application.data_probe or entry.data_probe, member.records[0]
     target, kind = record.targets[0].rstrip("."), _CHECK_TYPES.get(probe.probe, "TCP")

@@ -37,7 +37,7 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
     unread: list[str] = []
 
     async def read_cluster(name: ClusterName) -> list[dict[str, object]]:
-        """Nodes and workloads as the API server tells; the cluster's whole inventory is read for it."""
+        """Returns rows for the cluster's nodes and workloads. Reads the whole inventory from the API server."""
         refs = workloads_at(policy, name)
         try:
             seen = await clusters[name].inventory(refs)
@@ -80,7 +80,7 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
 
 
 async def _zones_with_named_members(policy: Policy, unread: list[str]) -> list[ZoneState]:
-    """Adds a sentence to `unread` for each that cannot be read."""
+    """Reads the zones in which the policy names routing records by identifier. Adds each read error to `unread`."""
     found, wanted = [], {name.zone for one in policy.applications for name in one.dns if name.identifiers}
     for name, zone in open_zones(policy, SystemClock()).items() if wanted else ():
         try:

@@ -1,4 +1,7 @@
-"""The scratch records of one selftest, with their fence. Every change needs a permit of the guards, as that of a run does."""
+"""Manages the temporary (scratch) DNS records of one `dns selftest`, and their fence.
+
+As in a run, every change needs a permit from the guards.
+"""
 
 import asyncio
 import secrets
@@ -27,9 +30,9 @@ from failover.model.zones import DNSName, Zone
 T = TypeVar("T")
 
 ADDRESSES = ("192.0.2.1", "192.0.2.2")
-"""Reserved for documentation (RFC 5737). Each also names its member."""
+"""Reserved for documentation (RFC 5737). Each address is also the identifier of its routing record."""
 WEIGHTS = (200, 1)
-"""Nearly every answer shows the member that goes off."""
+"""Uneven, so that nearly every DNS answer contains the routing record that the test disables."""
 TTL_S = 1
 REMOVALS_MAX = 5
 THROTTLED_MAX = 5
@@ -48,9 +51,9 @@ async def _patiently(request: Callable[[], Awaitable[T]]) -> T:
 
 
 class ScratchZone:
-    """`zone`, `other`: two adapters, which each know only what they have read themselves.
+    """The scratch records of one selftest.
 
-    `plain`, `members`, `latency`: the record sets as they are created.
+    `zone`, `other`: two adapters that share no state. `plain`, `members`, `latency`: the record sets as first created.
     """
 
     def __init__(self, policy: Policy, entry: Zone) -> None:
@@ -99,7 +102,7 @@ class ScratchZone:
         return self._ours(await _patiently(lambda: (by or self.zone).read(keys, [SCRATCH])), keys)
 
     async def read_as_owner(self) -> tuple[RecordSet, FenceRecord]:
-        """`members` as addresses, whose change leaves no resting weight behind. Raises Displaced, TargetError."""
+        """Reads `members` as plain addresses, so that changing them stores no baseline weight. Raises Displaced, TargetError."""
         keys = [(self.members.name, RecordType.A)]
         (held,), fence = self._ours(await _patiently(lambda: self.zone.read(keys, [SCRATCH])), keys)
         return held, fence

@@ -1,4 +1,7 @@
-"""`dns discover` and `dns selftest` at a switch. Neither switches a member."""
+"""Implements `dns discover` and `dns selftest` for a `switch`: a global load balancer or routing control.
+
+Neither command enables or disables a pool or control (a `member`).
+"""
 
 import time
 from collections.abc import Sequence
@@ -22,7 +25,7 @@ UNTRIED = "only `failover drill` shows that, and that clients follow"
 
 
 async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
-    """As `zone_discovery.discover`. A board that knows no name, and has none in the policy, stands under the apex."""
+    """Like `zone_discovery.discover`. If neither the provider nor the policy gives a DNS name, the zone apex is shown."""
     (boards, memory), entry = await zone.look(), zone.entry
     written = {
         one.name: item.name for item in policy.applications for one in item.dns if one.zone == zone.name
@@ -92,7 +95,7 @@ def _row(
 
 
 def _role(held: RecordSet, value: str, *, known: bool) -> str:
-    """`known`: the store says what failover has switched."""
+    """Describes a pool's or control's state. `known`: the store's record of failover's changes is available."""
     now = "on" if held.weight_of(value) else "off"
     if held.has_dials and 0 < held.weight_of(value) < WHOLE:
         now = f"on at {held.weight_of(value):g} %"

@@ -120,7 +120,7 @@ def _row(
 
 
 def _switched(state: ZoneState) -> list[str]:
-    """A sentence for each member of a switch that failover has switched."""
+    """Returns a sentence for each pool or routing control that failover has switched on or off."""
     return [
         f"{held.name}: failover has switched {one.value} {'off' if one.weight else 'on'}"
         + (", and somebody has switched it back" if one.overwritten else "")
@@ -197,7 +197,7 @@ async def _verify(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
 
 
 def chosen_zones(policy: Policy, zones: Sequence[str]) -> list[Zone]:
-    """Raises UsageError for a zone that there is not."""
+    """Returns the named zones, or all zones if none is named. Raises UsageError for an unknown zone."""
     known = {str(zone.name): zone for zone in policy.zones}
     for name in zones:
         if name not in known:

@@ -1,4 +1,7 @@
-"""`dns discover`: finds the names of a zone that lead to the fleet, and judges each as a run would. It changes nothing."""
+"""Implements `dns discover`: finds a zone's DNS names that point to the fleet, and checks whether a run could change each.
+
+Changes nothing. A `line` is a proposed entry for an Application's `dns`, and a `member` is a routing record.
+"""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -48,15 +51,15 @@ CREATE_ONLY = "externalDns: create-only"
 
 
 def with_only(policy: Policy, names: Sequence[DNSName]) -> Policy:
-    """The policy as if one application published these names, and none any other."""
+    """Returns a copy of the policy with a single application, which publishes only these DNS names."""
     application = Application(name=ApplicationName("-"), on_shortage=OnShortage.HOLD, dns=tuple(names))
     return replace(policy, applications=(application,))
 
 
 async def discover(policy: Policy, zone: str, documents: Documents = no_documents) -> Row:
-    """`names`: those of the policy, and those that lead to the fleet or have members. `others`: the rest.
+    """Lists a zone's DNS names. Raises UsageError, TargetError.
 
-    Raises UsageError, TargetError.
+    `names`: the DNS names that are in the policy, point to the fleet or have routing records. `others`: the rest.
     """
     (entry,) = chosen_zones(policy, [zone])
     opened = open_zone(entry, mono=lambda: SystemClock().now().mono)
@@ -77,7 +80,7 @@ async def discover(policy: Policy, zone: str, documents: Documents = no_document
 
 
 async def _of_the_policy(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, list[str]]:
-    """The policy's names at a server that cannot list its zone, and the findings around them."""
+    """Reads only the policy's DNS names, for a server that cannot list its zone. Also returns notes for the user."""
     names, _ = zone_names(policy.applications, zone.name)
     listed = {}
     for held in (await zone.read(names, ())).record_sets:
@@ -126,7 +129,7 @@ class _Survey:
         }
 
     def rows(self) -> tuple[list[Row], list[str]]:
-        """A name of the policy that cannot be changed also gets the line that would work in its place."""
+        """Returns `names` and `others` for `discover`. A policy entry that runs cannot use is shown with a working replacement."""
         written = [(one, self._row(one, application)) for one, application in self._written]
         rows = [row for _, row in written]
         for one in self._proposed:
@@ -147,7 +150,9 @@ class _Survey:
         return tuple(sorted({ClusterName(one) for clusters in found.values() for one in clusters}))
 
     def _proposals(self, name: str) -> Iterator[DNSName]:
-        """A steered name for routing records, and a plain one for each type that leads to a cluster."""
+        """Proposes policy entries: a `steer` entry for routing records, else a plain entry per record type that points to a
+        cluster.
+        """
         records = routing_records(name, self._listed)
         proposal = DNSName(
             name=name,
@@ -190,7 +195,7 @@ class _Survey:
         return held, why
 
     def _row(self, name: DNSName, application: str) -> Row:
-        """`application`: the one that has this name; "" for a proposal."""
+        """Returns the row of one DNS name. `application`: its owner, or "" for a proposed entry."""
         held, why = self._judge(name, self._checks, written=bool(application))
         steps = []
         prepared = replace(self._checks, off="prepared")
@@ -234,7 +239,7 @@ class _Survey:
         }
 
     def _steps(self, name: DNSName, held: RecordSet | None, application: str) -> Iterator[str]:
-        """What a person has to do besides writing the line."""
+        """Yields the steps that the user must take besides adding the policy entry."""
         if held is None:
             yield f"it has no records yet: `failover sync {application}` creates them"
         elif not name.steered and held.ttl != name.ttl:
@@ -260,7 +265,7 @@ class _Survey:
             yield f"with this line in the policy, `failover dns adopt {name.zone}` lets runs change it"
 
     def _members(self, records: Sequence[RoutingRecord], held: RecordSet | None) -> list[Row]:
-        """`share`: of the clients; None where it depends on who asks."""
+        """Returns a row per routing record or target. `share`: its fraction of clients; None if that depends on the client."""
         if held is None or not any(one.identifier for one in records):
             targets = [target for one in records for target in one.targets]
             clusters = (", ".join(self._endpoints.get(endpoint_key(target), ())) for target in targets)
@@ -297,7 +302,7 @@ class _Survey:
 
 
 def _overlap(one: DNSName, other: DNSName) -> bool:
-    """Of two entries with one name, only A and AAAA can stand side by side."""
+    """Whether two entries for the same DNS name conflict. Only A and AAAA can coexist."""
     return {one.record_type, other.record_type} != {RecordType.A, RecordType.AAAA}
 
 
@@ -319,7 +324,7 @@ def _role(held: RecordSet, value: str, region: str) -> str:
 
 
 def _routing(records: Sequence[RoutingRecord]) -> str:
-    """As `weighted A and AAAA aliases`."""
+    """Describes the records, for example `weighted A and AAAA aliases`."""
     if not records:
         return "no records"
     first, kinds = records[0], " and ".join(sorted({one.record_type for one in records}))
