@@ -1,6 +1,6 @@
-"""The controller's API for people: each route with its types and the role that it needs. `docs/openapi.json` follows from it.
+"""Defines the controller's user API: each route with its types and required role. `docs/openapi.json` is generated from it.
 
-Requests are refused if they have an unknown field. Answers may gain fields.
+A request with an unknown field is refused. Responses may gain fields.
 """
 
 from collections.abc import Sequence
@@ -69,7 +69,7 @@ class Said(Request):
 
 
 def reason_problem(reason: str) -> str:
-    """Why a reason is not taken; "" if it is."""
+    """Return why the reason is refused, or "" if it is accepted."""
     too_long = f"the reason has {len(reason):,} characters, and may have {REASON_MAX:,}: link to the rest"
     return too_long if len(reason) > REASON_MAX else ""
 
@@ -105,7 +105,7 @@ class Planning(WithSecrets):
 
 
 class Starting(Planning):
-    """`hash`: of the plan that was shown; another plan is refused. `last_run`: as that answer had it."""
+    """`hash`: the hash of the plan that was shown; any other plan is refused. `last_run`: the value returned with that plan."""
 
     hash: str
     last_run: str | None = None
@@ -182,9 +182,8 @@ class Revision(Request):
 
 
 class Pushing(Said):
-    """`base`: the revision against which the difference was shown; 0 before the first push. `restores_tokens`: revoked ones may return.
-
-    `undoes`: the applications whose team push it takes back.
+    """`base`: the revision against which the diff was shown; 0 before the first push. `restores_tokens`: the push may restore
+    revoked tokens. `undoes`: the applications whose team push this push reverts.
     """
 
     bundle: Data
@@ -194,7 +193,9 @@ class Pushing(Said):
 
 
 class PushingApplication(Said):
-    """`push`: the team's Application and objects; without it, the earlier `revision` returns. `base`: as `app-check` gave it."""
+    """`push`: the team's Application and objects; if omitted, the earlier `revision` is restored. `base`: as returned by
+    `app-check`.
+    """
 
     application: str
     push: Data | None = None
@@ -203,13 +204,13 @@ class PushingApplication(Said):
 
 
 class Detaching(Said):
-    """Without `others_are_dead` it is only checked."""
+    """Without `others_are_dead`, the controller only checks whether the store can be detached."""
 
     others_are_dead: bool = False
 
 
 class Attaching(Said):
-    """Without `confirmed` it is only checked."""
+    """Without `confirmed`, the controller only checks whether the store can be attached."""
 
     confirmed: bool = False
 
@@ -233,9 +234,9 @@ class Page(Request):
 
 @dataclass(frozen=True, slots=True)
 class Route(Generic[Q]):
-    """A read by GET, or a command by POST. `role`: the lowest that may use it.
+    """One API route: a read by GET, or a command by POST. `role`: the lowest role that may use the route.
 
-    `changes`: it needs a request id. `leader`: only the acting controller answers. `fleet`: it concerns the whole fleet, so a
+    `changes`: requests need a request id. `leader`: only the leader answers. `fleet`: the route concerns the whole fleet, so a
     user who is limited to applications may not use it.
     """
 

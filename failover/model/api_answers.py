@@ -1,4 +1,4 @@
-"""The answers of the routes in `api.py`. A later release may add fields."""
+"""The response types of the routes in `api.py`. A later release may add fields."""
 
 from typing import Any, NotRequired, TypedDict
 
@@ -7,10 +7,9 @@ Data = dict[str, Any]
 
 
 class Hello(TypedDict):
-    """`leader`: the controller that holds the lease, "" for none. `now`: seconds since the epoch. `no_store`: why it cannot use etcd.
-
-    `doubts`: its journal is in doubt, so another one may act too. `first_readings`: clusters that it still reads for the first time.
-    `loading`: it still reads the journal, so it could not lead yet.
+    """`leader`: the controller that holds the lease, "" for none. `now`: Unix time in seconds. `no_store`: why this controller
+    cannot use etcd. `doubts`: its journal is unverified, so there may be a second leader. `first_readings`: how many clusters
+    still await their first inventory. `loading`: this controller is still reading the journal, and cannot lead yet.
     """
 
     fleet: str
@@ -110,7 +109,7 @@ class Held(TypedDict, total=False):
 
 
 class Results(TypedDict):
-    """`controller`: the one that answers, where another one might answer otherwise."""
+    """`controller`: the controller that answered, if the results can differ between controllers."""
 
     results: list[Data]
     controller: NotRequired[str]
@@ -118,7 +117,9 @@ class Results(TypedDict):
 
 
 class Discovery(TypedDict):
-    """`names`: each with its members, and its `policy` line or the `reason` against one. `others`: at no cluster's endpoint."""
+    """`names`: each DNS name with its routing records, and its `policy` line or the `reason` why it has none. `others`: DNS names
+    that point to no cluster's endpoint.
+    """
 
     zone: str
     provider: str
@@ -147,7 +148,7 @@ class Selftest(TypedDict):
 
 
 class Released(TypedDict):
-    """`released`: the `zone`, `type` and `application` of each record set; none if the name was not ours."""
+    """`released`: the `zone`, `type` and `application` of each record set; empty if failover did not manage the DNS name."""
 
     name: str
     released: list[Data]
@@ -181,7 +182,7 @@ class ApplicationPushed(TypedDict):
 
 
 class PolicyStakes(TypedDict):
-    """`moves`: those that are open, and unfinished runs. `owned`: (zone, application, name, type) of each name of ours."""
+    """`moves`: moves that await failback, and unfinished runs. `owned`: (zone, application, name, type) of each managed DNS name."""
 
     moves: list[Data]
     owned: list[tuple[str, str, str, str]]
@@ -223,8 +224,8 @@ class Attached(TypedDict):
 
 
 class Failure(TypedDict, total=False):
-    """Every answer but 200. `refusals`: of guards. `leader`: the controller to ask instead. `begun`: false if
-    this one has done nothing. `token`: false if it is not valid.
+    """The body of every response except 200. `refusals`: the guards' refusals. `leader`: the controller to ask instead. `begun`:
+    false if this controller has done nothing. `token`: false if the token is invalid.
     """
 
     error: str

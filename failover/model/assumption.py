@@ -1,4 +1,4 @@
-"""Facts that a plan rests on. `failover apply` checks each of them again."""
+"""The facts that a plan assumes, such as a verdict or a replica count. `failover apply` checks each fact again."""
 
 from dataclasses import dataclass
 from enum import StrEnum

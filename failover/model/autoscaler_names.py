@@ -4,7 +4,7 @@ SCALED_OBJECT = "scaledobject/"
 
 
 def autoscaler_text(namespace: str, name: str) -> str:
-    """`horizontalpodautoscaler/shop/web`."""
+    """Return the autoscaler's name for messages, for example `horizontalpodautoscaler/shop/web`."""
     kind, _, name = name.rpartition("/")
     return f"{kind or 'horizontalpodautoscaler'}/{namespace}/{name}"
 

@@ -1,4 +1,4 @@
-"""The copy of the baseline replicas that each cluster keeps in its fence ConfigMap, and its text."""
+"""Defines and parses the backup of the baseline replica counts that each cluster keeps in its fence ConfigMap."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.resting import FormerLimits
 
 COPY_BYTES_MAX = 128 * 1024
-"""Room for the workloads of one copy. Kubernetes allows 1 MiB, but every inventory reads this ConfigMap for its epoch."""
+"""The size limit for the workloads of one copy. Kubernetes allows 1 MiB, but every inventory reads this ConfigMap for its epoch."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,7 +56,7 @@ class BaselineCopy:
 
 
 def copy_in(text: str) -> BaselineCopy | None:
-    """None for a text that is empty, damaged or edited."""
+    """Parse a baseline copy. Return None if the text is empty, damaged or edited."""
     if (copy := decoded_copy(BaselineCopy, text)) is None:
         return None
     rows = (row for one in copy.workloads for row in one.clusters.values())

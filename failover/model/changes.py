@@ -1,4 +1,7 @@
-"""The kinds of change to clusters and zones, the intent that the journal holds before each, and its result."""
+"""The kinds of change that failover makes to clusters and DNS zones, and their results.
+
+An `Intent` is the journal record that is written before a change is sent.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -37,7 +40,9 @@ _LANDED = (EffectResult.APPLIED, EffectResult.UNCHANGED)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScaleChange:
-    """One absolute, preconditioned scale. `resource_version` is what was read just before the intent."""
+    """Set a replica count to an absolute value, provided that the object still has the `resource_version` read just before the
+    intent.
+    """
 
     kind: ClassVar[str] = "scale"
     cluster: str
@@ -105,13 +110,13 @@ class ObjectChange:
     force: bool = False
     action: ObjectAction = later(ObjectAction.APPLY)
     created_for_it: bool = later(False)
-    """The Namespace was created for this application while rights were granted: it is ours without a row in the ledger."""
+    """The Namespace was created for this application when permissions were granted, so it is managed even without a ledger row."""
     adopts: bool = later(False)
-    """The fields of the previous applier pass to us, so that those go which the manifest lacks."""
+    """Take over the fields of the previous applier, so that fields missing from the manifest are removed."""
     held_minimum: int = later(0)
     """See `WantedObject`."""
     heir: ApplicationName | None = later(None)
-    """The application that gets an object which this one lets go of."""
+    """The application that takes over the object when this application releases it."""
 
     @property
     def target(self) -> str:
@@ -120,9 +125,10 @@ class ObjectChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseChange:
-    """One change of a member's role, as in `DatabaseStep`. `version`: of the look just before.
+    """One change of a database member's role, as in `DatabaseStep`.
 
-    `token`: of the former writer's handover, in a planned promotion. `position`, `safe_until`: of the member in that look.
+    `version`, `position` and `safe_until` were read from the member just before the change. `token`: the former writer's
+    handover token, in a planned promotion.
     """
 
     kind: ClassVar[str] = "database"

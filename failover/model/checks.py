@@ -1,4 +1,4 @@
-"""The words of application checks: what one request found, and whether an application's clients are served."""
+"""The results of application checks: what one request found, and whether an application's clients are served."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -32,7 +32,9 @@ class Certificate(StrEnum):
 
     TRUSTED = "trusted"
     UNTRUSTED = "untrusted"
-    """The vantage does not know its authority, and sends no request. The application's clients may know it."""
+    """The vantage does not know the certificate authority, and sends no request. The application's clients may still trust that
+    authority.
+    """
     WRONG = "wrong"
     """It is for another name, has expired, or is self-signed."""
     UNREACHED = "unreached"
@@ -46,9 +48,10 @@ class Certificate(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckFinding:
-    """The state of one application in one cluster by its checks, with the reason.
+    """The state of one application in one cluster according to its checks, with the reason.
 
-    Of a failure: `since_mono` is its first failed request, and `lasting` says that it has gone on for a minute.
+    For a failure, `since_mono` is the time of the first failed request, and `lasting` means that the failure has lasted a
+    minute.
     """
 
     state: ServiceState

@@ -121,7 +121,7 @@ def from_plain(target: type[T] | Any, data: Any, path: str = "$") -> T:
 
 
 def from_newer(target: type[T] | Any, data: Any) -> T:
-    """The same, without the fields that this release does not know."""
+    """Like `from_plain`, but skips the fields that this release does not know."""
     try:
         found: T = _quick(cast(Any, target))(data)
     except (ValueError, TypeError, KeyError, AttributeError):
@@ -130,7 +130,9 @@ def from_newer(target: type[T] | Any, data: Any) -> T:
 
 
 def keeping_unknown(target: Any, stored: str | None, value: Any) -> str:
-    """The JSON of a value that replaces a stored one, with that one's unknown fields. Items of a list keep theirs while they are unchanged."""
+    """Return the JSON of `value`, plus the fields of `stored` that this release does not know. Only unchanged list items keep such
+    fields.
+    """
     old = json.loads(stored) if stored else None
     if old is None or (known := _known(target, old)) == old:
         return canonical_json(value)

@@ -1,6 +1,6 @@
-"""CronJobs that are due in one cluster of the fleet: their state, and the steps that move them.
+"""The state of CronJobs that must run in only one cluster, and the plan steps that move them. "Due" means not suspended.
 
-KEDA's event consumers share both: for a ScaledJob or a ScaledObject, suspended means paused.
+KEDA's ScaledJobs and ScaledObjects use the same types. For them, suspended means paused.
 """
 
 from dataclasses import dataclass
@@ -12,7 +12,7 @@ from failover.model.objects import ObjectRef
 from failover.model.phase import Phase
 
 DUE_ONCE = "failover/due-once"
-"""Annotation of a CronJob whose `spec.suspend` belongs to the moves."""
+"""Annotation of a CronJob whose `spec.suspend` failover sets when the application moves."""
 PAUSES_IN_STANDBY = "failover/pauses-in-standby"
 """Annotation of a ScaledJob or a ScaledObject that runs only in the clusters that serve its application."""
 
@@ -46,9 +46,10 @@ def state_word(ref: ObjectRef, *, suspended: bool) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CronJobStep:
-    """Suspend a CronJob, or give it the last time of the `others` and resume it.
+    """Suspend a CronJob, or resume it with the last schedule time from the `others`.
 
-    `others`: the other clusters that may hold it. `despite`: those of them in which it may still be due, if they do not answer.
+    `others`: the other clusters that may have the CronJob. `despite`: those clusters in which it may stay unsuspended if they
+    do not answer.
     """
 
     kind: ClassVar[str] = "cron-job"

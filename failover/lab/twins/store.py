@@ -1,5 +1,6 @@
-"""A store in memory, with the guards and errors of the real one. It can be full, restored from a backup, and lose
-unsynced writes.
+"""A fake state store in memory, with the checks and errors of the real store ("twin" means fake).
+
+Simulations can fill its disk, restore it from a backup, or make it lose unsynced writes.
 """
 
 from collections.abc import Sequence
@@ -56,7 +57,7 @@ class StoreDisk:
     _synced: "StoreDisk | None" = None
 
     def take(self, size: int) -> None:
-        """Use room for `size` more bytes. Raises StoreUnavailable on a full disk without enough reserve."""
+        """Use `size` more bytes of disk space. Raises StoreUnavailable on a full disk without enough reserve."""
         if not self.full:
             return
         if size > self.reserve:

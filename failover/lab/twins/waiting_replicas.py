@@ -1,4 +1,6 @@
-"""Says of a cluster in memory which replicas wait, and why, in the words of a real scheduler, kubelet or API server."""
+"""Reports which replicas of a fake cluster are not ready, with the reasons that a real scheduler, kubelet or API server would
+give.
+"""
 
 from failover.lab.twins.workloads import TwinWorkload, WorkloadHost
 from failover.model.inventory import WaitCause, WaitingReplicas
@@ -26,7 +28,7 @@ def waiting_replicas(world: WorkloadHost, workload: TwinWorkload) -> tuple[Waiti
 
 
 def _unplaced(world: WorkloadHost, replicas: int, since: float | None) -> WaitingReplicas:
-    """Replicas without a node. A limit that no inventory shows is told as a quota."""
+    """Describe the replicas that have no node. A replica limit that the inventory does not show is reported as an exceeded quota."""
     placed = sum(item.placed for item in world.workloads.values())
     quota = bool(world.limits) and placed >= min(world.limits)
     why = "node(s) didn't match Pod's node affinity/selector" if world.faults.no_node else "Insufficient cpu"

@@ -1,4 +1,6 @@
-"""The workloads and faults of a cluster in memory, and the view of that cluster which its parts share."""
+"""The workloads and injected faults of a fake cluster, and `WorkloadHost`, the interface through which the fake's parts reach
+them.
+"""
 
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -9,7 +11,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 
 HPA_CONTROLLER = "horizontal-pod-autoscaler"
-"""It is a part of kube-controller-manager, and writes under that name."""
+"""The HPA controller is part of kube-controller-manager, and appears under that name in `managedFields`."""
 
 
 @dataclass(slots=True)

@@ -1,6 +1,6 @@
-"""A DNS zone in memory, with the preconditions, errors and delays of `RFC2136Zone`. It needs no sockets.
+"""A fake DNS zone in memory, with the preconditions, errors and delays of `RFC2136Zone` but without sockets.
 
-It also holds steered names, as a provider with an API does.
+Like a provider with an API, the fake also holds steered DNS names, whose routing records another tool owns.
 """
 
 import asyncio
@@ -307,7 +307,7 @@ class TwinZone:
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """Compare all servers with these record sets, in parallel. A silent server takes the whole timeout.
 
-        Servers show the change of a steered name by their serial alone, and the API shows its members.
+        For a steered DNS name, only the servers' serials are checked, and the routing records are read from the API.
         """
         wanted = [canonical_record_set(item) for item in record_sets if not item.steered]
         steered = tuple(item for item in record_sets if item.steered and not item.unwritable)
@@ -345,7 +345,7 @@ class TwinZone:
         )
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """Ask the servers that answer for the members of steered names that should get no clients."""
+        """Check whether the reachable servers still answer with routing records that should get no clients."""
         await self._clock.sleep(2 * self._delay_s)
         served = [(server.name, self._world.seen_by(server)) for server in self._answering()]
         return tuple(one for held in record_sets if held.steered for one in self._fallbacks(held, served))
@@ -464,7 +464,7 @@ class TwinZone:
 
 
 async def _settled(change: str) -> ChangeProgress:
-    """The API's progress of a change. `ZoneWorld.pending` stands for one that is not settled."""
+    """Report every change as settled. `ZoneWorld.pending` simulates unsettled changes instead."""
     del change
     return ChangeProgress.SETTLED
 
