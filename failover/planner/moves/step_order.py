@@ -1,5 +1,6 @@
-"""Builds one application's steps in order: capacity, then traffic, then (drain) release; single writers stop before
-they start.
+"""Orders the steps of one application's move: add replicas, move traffic and, in a drain, stop ("release") the old replicas.
+
+A single writer is stopped before it is started elsewhere.
 """
 
 from collections import Counter
@@ -100,7 +101,9 @@ class StepOrder:
         )
 
     def _carried_elsewhere(self) -> tuple[Step, ...]:
-        """Where nothing has to change, the run only sees the other clusters carry the application, and so records its move."""
+        """Returns a step that only verifies that the remaining clusters are ready, so that a run without changes still records its
+        move.
+        """
         if (
             self.traffic.refusal
             or self.traffic.held_back
@@ -114,13 +117,13 @@ class StepOrder:
         )
 
     def _is_idle(self) -> bool:
-        """True if, after a loss, no replica and no name has to change: the usual case once an outage is handled."""
+        """True if, after a loss, no replica count or DNS record has to change. This is usual once an outage is handled."""
         changes = self.traffic.changes or self.sheds or self.placed_elsewhere
         scales = any(move.additions or move.stuck_released for move in self.moves)
         return self.fleet.unplanned and not changes and not scales
 
     def _shed(self) -> list[Step]:
-        """Later tiers give up replicas first, so that others can grow into their room. Some of these find a place
+        """Returns the steps that scale lower-priority applications down to free capacity, and restart some of those replicas
         elsewhere.
         """
         steps: list[Step] = [
@@ -232,9 +235,9 @@ class StepOrder:
         return steps
 
     def _records(self, needs: tuple[StepId, ...], grow: Sequence[Step]) -> list[Step]:
-        """Changes the names. After a loss, a new address is added only once the workloads behind it are ready.
+        """Returns the DNS steps. After a loss, a new address is added only once the workloads behind it are ready.
 
-        Where `hold` needs new clusters to reach the floor, all names wait for it and change once.
+        If `hold` needs new clusters to reach the floor, all DNS names wait for the floor and change once.
         """
         if not self.traffic.changes:
             return []
@@ -275,7 +278,9 @@ class StepOrder:
         return [*steps, *self.build.change_zones(self.fleet, later, (*needs, *ids(steps)), moves)]
 
     def _wait_until_whole(self, needs: tuple[StepId, ...]) -> list[Step]:
-        """Waits for a ready replica in each cluster that joins a name: one cluster alone can satisfy the wait for their sum."""
+        """Waits for a ready replica in each cluster added to a DNS name, because one cluster alone could satisfy the wait for the
+        total.
+        """
         rows, reason = self._essential(), "a cluster gets clients once each workload has a ready replica"
         if not rows:
             first = self._first_replicas()
@@ -356,7 +361,7 @@ class StepOrder:
 
 
 def _one_each(sheds: tuple[Shed, ...]) -> list[Shed]:
-    """One change for each object, even if several workloads need room from it."""
+    """Merges the sheds into one per cluster and workload, even if several workloads need the freed capacity."""
     found: dict[tuple[ClusterName, WorkloadRef], Shed] = {}
     for row in sheds:
         key = (row.cluster, row.workload)
@@ -376,7 +381,7 @@ def running_sources(fleet: FleetView, move: Move) -> list[ClusterName]:
 
 
 def _most_of(rows: Sequence[ReadyTarget]) -> int:
-    """The replicas with which clusters can serve their clients."""
+    """Returns how many of these replicas must be ready for the clusters to serve their clients."""
     return ceil(LEAST_READY * sum(row[2] for row in rows))
 
 

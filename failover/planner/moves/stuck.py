@@ -1,4 +1,4 @@
-"""Judges which waiting replicas are stuck. They count as lost, and are placed elsewhere."""
+"""Finds replicas that have waited too long to become ready. These "stuck" replicas count as lost and are placed elsewhere."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
@@ -21,7 +21,7 @@ Stuck = Mapping[ClusterName, tuple[WaitingReplicas, ...]]
 
 
 def stuck_in(fleet: FleetView, application: Application, workload: Workload) -> Stuck:
-    """The stuck replicas of a workload in clusters that may keep it. An old inventory shows nothing of the present."""
+    """Returns a workload's stuck replicas in the clusters that may keep the workload. Stale inventories are ignored."""
 
     if not fleet.has_waiting_replicas:
         return {}
@@ -41,7 +41,7 @@ def stuck_by_inventory(
     application: Application,
     workload: Workload,
 ) -> Stuck:
-    """The same by the latest inventories alone, for a run that waits and for `status`."""
+    """Like `stuck_in`, but uses only the latest inventories. Used by waiting runs and by `status`."""
     max_age_s = policy.fleet.timing.inventory_max_age_s
 
     def seen(cluster: ClusterName, ref: WorkloadRef) -> TimedState | None:
@@ -126,11 +126,11 @@ def replicas_in(rows: Iterable[WaitingReplicas]) -> int:
 
 
 def quoted(row: WaitingReplicas) -> str:
-    """The reason in the words of the one that gave it: `ImagePullBackOff: Back-off pulling image "shop:7"`."""
+    """Returns the reason as Kubernetes reported it, for example `ImagePullBackOff: Back-off pulling image "shop:7"`."""
     return ": ".join(part for part in (row.reason, row.message) if part) or "still starting"
 
 
 def sentences(ref: WorkloadRef, stuck: Stuck) -> Iterable[str]:
-    """One for each cluster with stuck replicas."""
+    """Yields one message for each cluster with stuck replicas."""
     for cluster, rows in sorted(stuck.items()):
         yield f"{replicas_in(rows)} replicas of {ref} cannot start in {cluster}, which gets no more: {quoted(rows[0])}"

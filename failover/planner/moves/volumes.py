@@ -8,11 +8,13 @@ from failover.model.reasons import STARTS_EMPTY, Refusal
 from failover.planner.fleet_view import FleetView
 
 RULES = (STARTS_EMPTY, "single-writer")
-"""A person who overrides either of them moves it."""
+"""Overriding either rule lets the single writer move."""
 
 
 def has_local_data(fleet: FleetView, workload: Workload) -> bool:
-    """A claim of the same name in another cluster is another volume."""
+    """Whether the workload has volumes that do not move with it. A claim of the same name in another cluster is a different
+    volume.
+    """
     states = (fleet.state(rule.cluster, workload.ref) for rule in workload.placement)
     return not workload.volumes_follow and any(
         state and (state.claims or state.claim_templates) for state in states
@@ -20,14 +22,14 @@ def has_local_data(fleet: FleetView, workload: Workload) -> bool:
 
 
 def stays_with_its_data(fleet: FleetView, workload: Workload) -> bool:
-    """Ask this only of a single writer."""
+    """Whether the workload, which must be a single writer, has local data and no override lets it move."""
     return has_local_data(fleet, workload) and set(RULES).isdisjoint(fleet.request.overrides)
 
 
 def refusal_for_data(
     fleet: FleetView, application: Application, moving: Iterable[Workload]
 ) -> Refusal | None:
-    """`moving`: single writers that would change their cluster."""
+    """Refuses, unless overridden, if any of the single writers in `moving` would leave its volumes behind."""
     refs = [str(one.ref) for one in moving if has_local_data(fleet, one)]
     if named := [rule for rule in RULES if refs and rule in fleet.request.overrides]:
         fleet.overrides_used.update(named)

@@ -1,4 +1,4 @@
-"""Finds the work that brings the objects of one cluster to a version."""
+"""Finds the applies and waits that bring one cluster's Kubernetes objects to a given version of an application."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -62,9 +62,10 @@ def work_in_cluster(
     *,
     held: bool,
 ) -> tuple[list[ObjectRow], list[ObjectWork]]:
-    """The objects of one cluster, and the work that they need. What is not ours, or another manager's, only at a person's word.
+    """Returns the plan rows for one cluster's objects, and the work that the objects need.
 
-    A cluster that is `held` back gets no change. A Job that runs there for the whole fleet is still awaited.
+    Changing an object not managed by failover, or another manager's fields, needs an override. A `held` cluster gets no change,
+    but a Job that runs there for the whole fleet is still awaited.
     """
     named = {item.ref for item in release.clusters[reading.cluster]}
     found = rows_of(application.name, wanted, reading)
@@ -163,7 +164,7 @@ def _why(fleet: FleetView, row: ObjectRow, *, outdated: bool) -> str:
 
 
 def _asked(fleet: FleetView, rule: str) -> bool:
-    """Whether a person overrode this rule. It then refused something: only such objects ask."""
+    """Whether a person overrode this rule. Also marks the override as used, so call this only for an object that the rule refuses."""
     if rule in fleet.request.overrides:
         fleet.overrides_used.add(rule)
         return True

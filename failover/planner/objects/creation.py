@@ -1,7 +1,7 @@
-"""Clusters that lack an application's objects, and could get them before its replicas go there.
+"""Plans the creation of an application's missing objects in clusters that are about to receive its replicas.
 
-For the planner such a cluster holds the workload with 0 replicas. The steps that create the objects come before the first
-step that gives it replicas.
+The planner treats such a cluster as having the workload with 0 replicas. The objects are created before the first step that
+scales the workload up.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -54,19 +54,21 @@ class WebhookServers:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Creations:
-    """`missing`: what each cluster lacks and could get. `impossible`: why another one cannot get what it lacks."""
+    """`missing`: the absent objects that can be created in each cluster. `impossible`: why creation is impossible in other
+    clusters.
+    """
 
     missing: Mapping[ApplicationAt, tuple[tuple[ObjectRow, WantedObject], ...]] = field(default_factory=dict)
     impossible: Mapping[ApplicationAt, str] = field(default_factory=dict)
     scheduling: Mapping[tuple[ClusterName, ObjectRef], Scheduling] = field(default_factory=dict)
-    """Of the missing workloads that have rules about nodes."""
+    """The node scheduling rules of the missing workloads that have such rules."""
     webhooks: Mapping[ApplicationAt, WebhookServers] = field(default_factory=dict)
 
 
 def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_s: float) -> Creations:
-    """The objects that each cluster could get. Only a recent reading tells that an object is missing: unknown is not absent.
+    """Returns the objects that could be created in each cluster. An object counts as missing only if a recent read shows that.
 
-    Only a deploy brings a version that has not run anywhere yet.
+    Only a deploy may create a version that has not run anywhere yet.
     """
     deploys = request.run_kind is RunKind.DEPLOY
     missing: dict[ApplicationAt, tuple[tuple[ObjectRow, WantedObject], ...]] = {}
@@ -171,7 +173,7 @@ def _lacking(
 
 
 def _runs_somewhere(release: Release, states: States) -> bool:
-    """Whether some cluster has run each of its workloads. What was never ready anywhere is created nowhere."""
+    """Whether each workload of the release is ready in some cluster. An unproven version must not spread."""
     ready = {ref for (_, ref), state in states.items() if state.ready}
     workloads = {
         ref
@@ -183,7 +185,7 @@ def _runs_somewhere(release: Release, states: States) -> bool:
 
 
 def with_empty_workloads(states: States, made: Creations) -> States:
-    """The states, with the workloads that could be created as if they stood there with 0 replicas."""
+    """Returns the states, adding each workload that could be created as if it existed with 0 replicas."""
     more = {
         (cluster, ref): WorkloadState(
             ref=ref,

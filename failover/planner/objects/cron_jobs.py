@@ -1,4 +1,7 @@
-"""Keeps each CronJob of `jobs: once` due in one cluster that serves its application, and makes it follow the plan's move."""
+"""Keeps each CronJob with `jobs: once` active in one cluster that serves its application, and moves it with the application.
+
+A CronJob is `due` in a cluster where it is not suspended. Its `home` is the cluster that should run it.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -23,9 +26,10 @@ LEAVING = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CronJobMove:
-    """`home`: where it is due afterwards. `resumes`: it is not due there yet. `leaves`: the clusters that suspend it.
+    """The planned move of one CronJob.
 
-    `despite`: those that the application has left, and in which it may stay due. `held`: why it stays as it is.
+    `home`: the cluster that runs it afterwards. `resumes`: it must be resumed there. `leaves`: the clusters that suspend it.
+    `despite`: clusters that the application has left, where the CronJob may stay active. `held`: why the CronJob cannot move.
     """
 
     ref: ObjectRef
@@ -35,7 +39,7 @@ class CronJobMove:
     despite: tuple[ClusterName, ...] = ()
     held: str = ""
     lacks: bool = False
-    """The run is partial because it is held."""
+    """Whether holding the CronJob back makes the run `partial`."""
 
 
 def once_refs(release: Release) -> list[ObjectRef]:
@@ -43,7 +47,7 @@ def once_refs(release: Release) -> list[ObjectRef]:
 
 
 def with_cron_jobs(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> list[ApplicationSteps]:
-    """Also moves KEDA's event consumers, and adds a part for an application of which nothing else moves."""
+    """Adds the moves of CronJobs and KEDA event consumers to the plan, even for an application with no other change."""
     request, parts = fleet.request, {one.plan.application: one for one in planned}
     if request.run_kind is RunKind.PREPARATION:
         return list(planned)
@@ -74,7 +78,7 @@ def _concerns(fleet: FleetView, release: Release) -> bool:
 
 
 def moves_of(fleet: FleetView, application: Application, part: ApplicationSteps) -> list[CronJobMove]:
-    """What has to change once `part` is carried out."""
+    """Returns the CronJob moves that `part` makes necessary."""
     release = fleet.releases.get(application.name)
     if release is None or not (refs := once_refs(release)):
         return []
@@ -90,7 +94,9 @@ def _serving(
 
 
 def _state(fleet: FleetView, cluster: ClusterName, ref: ObjectRef) -> CronJobState | None:
-    """As last read; None if that is unknown. A deploy knows by the ledger which clusters never got it."""
+    """Returns the CronJob's last known state, or None. A deploy also learns from the ledger which clusters never received the
+    CronJob.
+    """
     seen = fleet.inventories.get(cluster)
     state = seen.cron_job(ref) if seen is not None else None
     if state is None and fleet.request.run_kind is RunKind.DEPLOY:
@@ -101,7 +107,7 @@ def _state(fleet: FleetView, cluster: ClusterName, ref: ObjectRef) -> CronJobSta
 
 
 def _holders(fleet: FleetView, release: Release, ref: ObjectRef) -> list[ClusterName]:
-    """Also the clusters that have left the placement, and still have it."""
+    """Returns the release's clusters, plus those that left the placement but still have the CronJob."""
     left = (name for name, seen in fleet.inventories.items() if (one := seen.cron_job(ref)) and one.marked)
     return [name for name in dict.fromkeys((*release.clusters, *left)) if name in fleet.entries]
 
@@ -109,7 +115,7 @@ def _holders(fleet: FleetView, release: Release, ref: ObjectRef) -> list[Cluster
 def _move(
     fleet: FleetView, release: Release, ref: ObjectRef, serving: Sequence[ClusterName], part: ApplicationSteps
 ) -> CronJobMove:
-    """It stays where it is while that cluster serves. A failback brings it back to a cluster that the placement prefers."""
+    """Chooses the CronJob's cluster: the current one while that serves, or on failback one that the placement prefers."""
     states = {name: _state(fleet, name, ref) for name in _holders(fleet, release, ref)}
     applied = {one.cluster for one in part.steps if isinstance(one, ObjectStep) and one.object == ref}
     due = [name for name, state in states.items() if state is not None and state.due]
@@ -144,7 +150,7 @@ def _move(
 
 
 def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState | None]) -> str:
-    """Only a person's `sync` ends that."""
+    """Returns an explanation if somebody else suspended the CronJob, otherwise "". Only a person's `sync` resumes such a CronJob."""
     where = [name for name, state in states.items() if state and state.suspended and state.by_others]
     if not where or (fleet.request.run_kind is RunKind.SYNC and fleet.request.by_person):
         return ""
@@ -168,7 +174,7 @@ def _writers_steady(application: Application, steps: Sequence[Step]) -> tuple[St
 def _with_move(
     fleet: FleetView, part: ApplicationSteps, move: CronJobMove, steady: tuple[StepId, ...]
 ) -> ApplicationSteps:
-    """The replicas of a cluster that it leaves stay until its Job has ended."""
+    """Adds a CronJob's move to `part`. The old cluster keeps its replicas until the running Job has ended."""
     plan = part.plan
     if move.held:
         held = (Refusal(code="cron-job", sentence=move.held, application=plan.application),) * move.lacks
@@ -193,7 +199,9 @@ def _with_move(
 def _steps(
     fleet: FleetView, part: ApplicationSteps, move: CronJobMove, steady: tuple[StepId, ...]
 ) -> Iterator[Step]:
-    """After a loss nothing waits for the old cluster: the resume itself looks whether that still answers."""
+    """Yields the suspend, wait and resume steps. After a loss there is no wait: the resume step checks whether the old cluster
+    answers.
+    """
     assert move.home is not None
     name, ref, needs = part.plan.application, move.ref, list[StepId]()
     start = _start(fleet, part, move.home) if move.resumes else ()
@@ -238,7 +246,7 @@ def _id(word: str, cluster: ClusterName, ref: ObjectRef) -> StepId:
 
 
 def _start(fleet: FleetView, part: ApplicationSteps, home: ClusterName) -> tuple[StepId, ...]:
-    """The steps after which it moves: the application is ready at its new home, or after a loss its clients have moved."""
+    """Returns the steps that the CronJob's move waits for: readiness in the new cluster or, after a loss, the first DNS change."""
     records = [one for one in part.steps if isinstance(one, ChangeRecordsStep)]
     if fleet.unplanned and records:
         return ids(records[:1])
@@ -275,7 +283,9 @@ def _sentence(fleet: FleetView, move: CronJobMove) -> str:
 
 
 def owed_suspensions(fleet: FleetView, application: Application) -> ApplicationSteps:
-    """Suspends the CronJobs that are due in a second cluster: in every mode, but only `auto` undoes a person's resume."""
+    """Plans to suspend CronJobs that are also active in a second cluster. Applies in every mode, but only `auto` undoes a person's
+    resume.
+    """
     name, steps = suspension_part_name(application.name), list[Step]()
     release = fleet.releases[application.name]
     serving = _serving(fleet, application, release, empty_part(application).plan)
