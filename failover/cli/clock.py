@@ -1,4 +1,4 @@
-"""The time by which ages are shown: the controller's, so that a laptop's wrong clock makes no status stale or fresh."""
+"""Follows the controller's clock, so that ages in the status are right even if the client's clock is wrong."""
 
 import time
 

@@ -1,4 +1,7 @@
-"""Talks to a fleet's controllers over TLS. It asks all addresses at once, and sends a request again until its outcome is known."""
+"""Sends requests to a fleet's controllers over TLS.
+
+The client tries all addresses at once to find the leader (`acting`), and retries a request until its outcome is known.
+"""
 
 import gzip
 import http.client
@@ -31,9 +34,9 @@ from failover.model.text import one_line
 HELLO_S = 3.0
 """A controller answers `hello` in this time, however busy it is."""
 GRACE_S = 0.15
-"""How long a read waits for the acting controller once a standby has answered."""
+"""How long a read waits for the leader after a standby controller has answered."""
 DOUBTED_S = 1.0
-"""How long to wait for another acting controller once one has answered whose journal is in doubt."""
+"""How long to wait for another leader after a leader with an unverified journal has answered."""
 QUIET_S = 5.0
 """After this time without an answer, `hello` tells a busy controller from a lost one."""
 ANSWER_S = 30.0
@@ -100,7 +103,7 @@ class Remote:
         return {one.url: one.hello for one in lines}
 
     def only(self, url: str, hello: api_answers.Hello) -> "Remote":
-        """The controller at one address, which has said `hello`, whether it acts or not."""
+        """Return a client for only the controller at `url`, whether leader or standby."""
         found = Remote(replace(self.context, controllers=(url,)))
         found._hello = hello
         return found
@@ -130,7 +133,7 @@ class Remote:
             raise
 
     def _attempt(self, attempt: "_Attempts", path: str, body: bytes | None) -> tuple[Any] | None:
-        """None if it is worth another attempt."""
+        """Send the request once. Returns the answer in a tuple, or None if the caller should retry."""
         route, before = attempt.route, attempt.may_have_arrived
         try:
             line = self._connected(acting=route.leader)
@@ -189,7 +192,7 @@ class Remote:
         return self._line
 
     def _race(self, *, acting: bool) -> ControllerLink:
-        """The acting controller, or for a read a standby. Raises NoController."""
+        """Connect to the leader. For a read, a standby controller will do. Raises NoController."""
         arrived: queue.Queue[ControllerLink | NoController] = queue.Queue()
         for url in self.context.controllers:
             threading.Thread(
@@ -297,7 +300,7 @@ class Remote:
 
 
 class _Attempts:
-    """Those of one request. `why`: the last one failed."""
+    """The retry state of one request. `why`: the reason for the last failure."""
 
     def __init__(self, route: api.Route[Any], request_id: str) -> None:
         self.route, self.request_id = route, request_id
@@ -306,7 +309,7 @@ class _Attempts:
         self._told, self.misdirected = False, 0
 
     def is_under_way(self) -> None:
-        """The controller works on it. A balancer may cut the silent connection of a long command again and again."""
+        """Reset the retry deadline: the controller is working, and load balancers may cut idle connections."""
         self._failing_since = None
 
     def unknown(self, why: str) -> str:
@@ -316,7 +319,7 @@ class _Attempts:
         )
 
     def pause(self, patience_s: float, context: ClientContext) -> None:
-        """Raises Stop once it has been tried for long enough."""
+        """Sleep before the next attempt. Raises Stop after the retry deadline."""
         self._failing_since = self._failing_since or time.monotonic()
         failing_s = time.monotonic() - self._failing_since
         if failing_s >= (OUTCOME_S if self.may_have_arrived else patience_s):
@@ -347,7 +350,7 @@ def _rank(hello: api_answers.Hello) -> tuple[bool, bool]:
 
 
 def _is_closed(connection: http.client.HTTPSConnection) -> bool:
-    """An idle connection has nothing to read but its end."""
+    """Whether the connection is closed. An idle socket becomes readable only when the peer closes it."""
     return connection.sock is None or bool(select.select([connection.sock], [], [], 0)[0])
 
 
@@ -370,5 +373,5 @@ def _stop(status: int, answer: dict[str, Any], route: api.Route[Any]) -> Stop:
 
 @cache
 def remote_of(context: ClientContext) -> Remote:
-    """One for the whole command, so that its connection is used again."""
+    """Return the context's cached client, so that a command reuses one connection."""
     return Remote(context)

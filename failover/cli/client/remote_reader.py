@@ -9,7 +9,10 @@ from failover.store.errors import NoStore
 
 
 class RemoteReader:
-    """A `StoreReader`. Of the documents it has the status, the checkpoint, the deploys and the deletions. `patient`: it waits for a new leader. Its methods raise Stop."""
+    """A `StoreReader` whose only documents are the status, checkpoint, deploys and deletions.
+
+    `patient`: wait for a new leader. The methods raise Stop.
+    """
 
     def __init__(self, remote: Remote, *, patient: bool) -> None:
         self._remote, self._patient = remote, patient

@@ -110,7 +110,10 @@ def _wait_for_controller(state: Path) -> None:
 
 
 def _ping(state: Path) -> int:
-    """How many clusters it still reads for the first time. Any answer, also an error, comes from a running controller. Raises Unreachable."""
+    """Return how many clusters await their first inventory. An error reply also proves that the controller runs.
+
+    Raises Unreachable.
+    """
     connection = _UnixConnection(state / SOCKET_NAME, FIRST_BYTE_S)
     try:
         connection.request("GET", "/")
@@ -199,7 +202,7 @@ def _named(leader: dict[str, Any]) -> str:
 
 
 def _refuse_while_led(leader: dict[str, Any] | None, trouble: str, *, beside: bool) -> None:
-    """Raise Stop if a controller holds the lease, or if this command is `beside` another one."""
+    """Raise Stop if a controller holds the lease, or another command is running (`beside`)."""
     left = _lease_left(leader) if leader is not None else 0.0
     if beside:
         process = f" (process {leader['process']})" if leader is not None and left > 0 else ""

@@ -1,4 +1,4 @@
-"""Tells a person why the controller takes long over a command."""
+"""Tells the user that a command is waiting for the first inventory (`reading`) of some clusters."""
 
 from functools import cache
 
@@ -8,6 +8,6 @@ from failover.model.text import counted
 
 @cache
 def tell_first_readings(clusters: int) -> None:
-    """Once for each number."""
+    """Print how many clusters are left, once for each count."""
     if clusters:
         print_message(f"waiting for the controller's first reading of {counted(clusters, 'cluster')}")

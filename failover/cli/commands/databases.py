@@ -22,7 +22,7 @@ def database_status(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Show who writes, and up to which time each copy has every write."""
+    """Show each database's writer and the recovery point of each standby database."""
     from failover.cli.actions.status import read_status
     from failover.cli.views.databases import show_databases
 
@@ -34,7 +34,10 @@ def database_status(
 def database_switch(
     move: MoveCommand, name: DatabaseArgument, to: To, reason: Reason = "", override: Overrides = None
 ) -> int:
-    """Move the writer without loss, with the applications beside it. It stays there until the next switch."""
+    """Switch over to another writer without losing data.
+
+    Applications with `beside` move too. The writer stays there until the next switchover.
+    """
     return move(api.Planning(kind="switch", domain=name, cluster=to, reason=reason, overrides=override or ()))
 
 
@@ -50,7 +53,7 @@ def database_promote(
     reason: Reason = "",
     override: Overrides = None,
 ) -> int:
-    """Make a copy the writer after the writer was lost."""
+    """Promote a standby database after the writer was lost."""
     if not accept_loss:
         sentence = "a promotion may lose writes: `failover database status` says from when. Add --accept-loss to go on"
         raise Stop(exit_codes.USAGE, sentence)
@@ -85,7 +88,10 @@ def database_rejoin(
     reason: Reason = "",
     override: Overrides = None,
 ) -> int:
-    """Make an old writer a copy again. Where the driver cannot do that, print the commands, and in a terminal watch the result."""
+    """Turn an old writer into a standby database.
+
+    If the driver cannot do that, print the commands to run and, in a terminal, watch the result.
+    """
     from failover.cli.actions.rebuilding import is_cloned_by_hand, watch_member
     from failover.cli.run_plan import plan_only
     from failover.cli.views.rebuilding import show_commands

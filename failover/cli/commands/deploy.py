@@ -98,7 +98,10 @@ def sync(
     override: Overrides = None,
     connection_drain: ConnectionDrain = None,
 ) -> int:
-    """End the differences from the intended state: names, versions and replicas. With --dry-run, exit with 2 if there are any."""
+    """Correct drift in DNS records, versions and replicas.
+
+    With --dry-run, exit with 2 if there is drift.
+    """
     return move(
         api.Planning(
             kind="sync",
@@ -123,7 +126,10 @@ def delete(
     override: Overrides = None,
     strict: Strict = False,
 ) -> int:
-    """Delete the objects of an application in all its clusters. A cluster that cannot be asked loses them once it is back."""
+    """Delete an application's objects in all its clusters.
+
+    In an unreachable cluster, the objects are deleted when it reconnects.
+    """
     return move(
         api.Planning(
             kind="handover" if orphan else "deletion",
@@ -203,7 +209,10 @@ def get(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Show each object of an application in each of its clusters: ready, differs, missing, not ours, owed."""
+    """Show the state of an application's objects in each cluster.
+
+    An object is ready, different, missing, not managed by failover, or pending.
+    """
     from failover.cli.actions.pending_objects import show_owed
     from failover.cli.views.objects import show_objects
 

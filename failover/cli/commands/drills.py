@@ -26,7 +26,10 @@ def drill_run(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Play a drill now, and follow it to its end. Exit with 0 if it passed, 3 if it failed, 4 if it is refused, 5 if it was stopped."""
+    """Run a drill now and wait for its result.
+
+    Exit with 0 if it passed, 3 if it failed, 4 if it is refused, 5 if it was stopped.
+    """
     from failover.cli.run_drill import run_drill
 
     request = api.Drilling(name=name, domain=domain, reason=reason)
@@ -56,7 +59,10 @@ def drill_report(
     state: State = None,
     output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
-    """Show a drill's outcome, its measured and promised times, and its limits. `-o html` is the file for an auditor."""
+    """Show a drill's outcome, measured times, objectives and limits.
+
+    `-o html` writes a file for an auditor.
+    """
     from failover.cli.actions.drills import find_report, write_drill_page
     from failover.cli.views.drills import show_drill
 
@@ -69,7 +75,7 @@ def drill_report(
 
 @drill_app.command("stop")
 def drill_stop(reason: Reason = "", state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Turn the drill under way home. It ends as `stopped`."""
+    """Stop the current drill and fail back. The drill ends as `stopped`."""
     from failover.cli.run_drill import stop_drill
 
     stop_drill(place_of(state), reason, output)

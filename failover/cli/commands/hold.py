@@ -81,7 +81,10 @@ def ack(
     take_over: TakeOver = False,
     reason: Reason = "",
 ) -> None:
-    """Allow a domain that flapped as a target again (all of them by default), or accept a rebuilt cluster."""
+    """Let a domain that flapped receive replicas again, or accept a rebuilt cluster.
+
+    Without DOMAIN, the hold-down ends for all domains.
+    """
     _send(api.ACK, name, reason, place_of(state, policies, take_over), identity=identity)
 
 

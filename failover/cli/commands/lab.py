@@ -167,7 +167,7 @@ def lab_fault(
 
 
 def _options(words: list[str]) -> dict[str, Any]:
-    """`NAME=VALUE` words; a value is a number or a truth where it reads as one."""
+    """Parse `NAME=VALUE` words. A value that is valid JSON, such as `3` or `true`, is decoded."""
     found: dict[str, Any] = {}
     for word in words:
         name, given, value = word.partition("=")

@@ -70,7 +70,10 @@ def survivability(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Check what the loss of each domain would mean now. Exit with 3 if a promise of the policy would not hold."""
+    """Check the effect of losing each domain now.
+
+    Exit with 3 if an objective of the policy would be missed.
+    """
     from failover.cli.client.sending import command
     from failover.cli.views.survivability import show
     from failover.model import api

@@ -1,4 +1,4 @@
-"""The commands by which a fleet begins, and clusters come and go: `init`, `join`, `rotate-tokens`, `unjoin`."""
+"""The commands that create a fleet and manage its clusters: `init`, `join`, `rotate-tokens`, `unjoin`."""
 
 from typing import Annotated
 
@@ -33,7 +33,10 @@ def init(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Make the first policies of a fleet, and these clusters its members. Finds out what it can, and asks nothing."""
+    """Create a fleet's first policy files and join these clusters.
+
+    Detects settings where possible, and asks no questions.
+    """
     from failover.cli.membership.first_policies import init as make
     from failover.cli.membership.rights import Joining
 
@@ -85,7 +88,10 @@ def join(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Make clusters members of the fleet, with your own rights: grants failover what it needs there, and writes their policy."""
+    """Add clusters to the fleet.
+
+    Uses your own permissions to grant failover access to each cluster, and writes the clusters' policy.
+    """
     from failover.cli.membership.joining import join as join_all
     from failover.cli.membership.rights import Joining
 
@@ -125,7 +131,10 @@ def rotate_tokens(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Revoke the cluster tokens that `join` made, and give the controllers new ones, with your own rights. Shows its plan and asks."""
+    """Replace the cluster tokens that `join` created.
+
+    Uses your own permissions to revoke the old tokens and give the controllers new ones. Shows the plan and asks first.
+    """
     from failover.cli.membership.rotation import rotate_tokens as rotate
 
     rotate(

@@ -1,4 +1,4 @@
-"""The commands that tell people: `notify test`, `dashboard`."""
+"""The commands for alerts and the live page: `notify test`, `dashboard`."""
 
 from pathlib import Path
 from typing import Annotated
@@ -24,7 +24,10 @@ def notify_test(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Send a test from each controller to the notifiers, and resolve it. It may wake somebody. Exit with 1 if a receiver does not accept both."""
+    """Send a test alert from each controller, then resolve it.
+
+    The alert may page somebody. Exit with 1 unless every receiver accepts both the alert and its resolution.
+    """
     from failover.cli.actions.notify import try_notifiers
 
     raise Stop(try_notifiers(place_of(state, policies), name, hold_s=hold, output=output))

@@ -1,4 +1,4 @@
-"""The commands for a team that works from anywhere: `user add`, and `policy diff`, `suggest`, `push`, `get`, `history`, `rollback`."""
+"""The commands for remote users: `user add`, and `policy diff`, `suggest`, `push`, `get`, `history`, `rollback`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -109,7 +109,10 @@ def policy_push(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Validate a folder here and at the controller, show the difference and its consequences, ask, and put it in force. It deploys nothing."""
+    """Make a folder the controller's active policy.
+
+    Validates the folder here and at the controller, shows the changes and their consequences, and asks first. Deploys nothing.
+    """
     from failover.cli.pushing import push
 
     push(
