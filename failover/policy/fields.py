@@ -32,13 +32,13 @@ SHOWN_MAX = 60
 
 
 def shown(value: Any) -> str:
-    """A value as a sentence shows it: quoted, on one line, not at length."""
+    """Formats a value for an error message: quoted, on one line, and truncated to `SHOWN_MAX` characters."""
     text = repr(value)
     return text if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}…"
 
 
 def closest(text: str, names: Iterable[str]) -> str:
-    """The name that was probably meant, in whatever case; "" where none is near."""
+    """Returns the name most similar to `text`, ignoring letter case, or "" if no name is similar."""
     known = {name.lower(): name for name in names}
     found = difflib.get_close_matches(text.lower()[:120], known, n=1, cutoff=0.6)
     return known[found[0]] if found else ""
@@ -92,7 +92,7 @@ def _hostname(value: str) -> str:
 
 
 def _address_or_name(value: str) -> str:
-    """A name never ends in a number, so that is an address, however wrong."""
+    """Validates an IP address or host name. A value whose last label is a number must be a valid address."""
     numeric = ":" in value or value.rstrip(".").rpartition(".")[2].isdecimal()
     return _address(value) if numeric else _hostname(value)
 
@@ -102,7 +102,7 @@ WILDCARD = "*."
 
 
 def _published_name(value: str) -> str:
-    """A host name, or a wildcard above one."""
+    """Validates a host name, which may start with the wildcard `*.`."""
     bare = _hostname(value.removeprefix(WILDCARD))
     return f"{WILDCARD}{bare}" if value.startswith(WILDCARD) else bare
 
@@ -178,7 +178,7 @@ _DIGEST = "^[0-9a-f]{64}$"
 
 
 def _digests(value: Any) -> tuple[str, ...]:
-    """The message never quotes the value: it may be the token itself."""
+    """Validates up to two token digests. Errors never quote the value, because it may be the token itself."""
     found = tuple(value) if isinstance(value, list) else () if value is None else (value,)
     if len(found) > 2 or (value is not None and not found):
         raise ValueError("takes one digest, or a list of two while a token is replaced")
@@ -203,7 +203,7 @@ TokenDigests = Annotated[
         }
     ),
 ]
-"""The digests of the tokens that are valid for one sender: one, two while it is replaced, none."""
+"""The digests of one sender's valid tokens: normally one, two during a rotation, or none."""
 
 OneLine = Annotated[str, AfterValidator(_line)]
 Words = Annotated[str, AfterValidator(_words)]
@@ -219,7 +219,7 @@ PATTERN_WORDS = {
     API_VERSION_PATTERN: "group and version, such as apps.kruise.io/v1alpha1",
     KEY_PATTERN: "key of `spec`: write `size` for `.spec.size`. A field that lies deeper cannot be named",
 }
-"""By pattern: the end of the sentence "... is no"."""
+"""For each pattern, the end of the error message for a value that does not match."""
 Duration = Annotated[
     float,
     BeforeValidator(parse_duration),

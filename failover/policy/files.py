@@ -19,7 +19,7 @@ FILES_MAX = 500
 BYTES_MAX = 1024 * 1024
 FOLDER_BYTES_MAX = 32 * 1024 * 1024
 HEAD_BYTES = 64 * 1024
-"""What a file is must show in so much of it."""
+"""Only this many leading bytes are read to detect the type of a file."""
 
 SURE = (".yaml", ".yml")
 SUFFIXES = (*SURE, ".json")
@@ -38,7 +38,7 @@ _KUBECONFIG = re.compile(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeftOut:
-    """A file that is not read, or one document of it, and why. `policy`: it looks as if it should be read."""
+    """A skipped file or document, with the reason. `policy` is true if the content looks like a policy."""
 
     file: str
     line: int = 0
@@ -90,12 +90,15 @@ def folder_beside(folder: Path, name: str) -> Path | None:
 
 
 def refused(directory: Path, sentence: str) -> PolicyError:
-    """A folder that cannot be a policy."""
+    """Returns the error for a folder that cannot be loaded as a policy."""
     return PolicyError([Problem(file=str(directory), sentence=sentence)])
 
 
 def told_apart(directory: Path, files: list[Path]) -> tuple[list[Path], list[LeftOut]]:
-    """The policies among files, surest names first, and the others. Raises PolicyError where there are too many."""
+    """Splits files into policies (`.yaml` and `.yml` first) and other files.
+
+    Raises PolicyError if the policies are too many or too large.
+    """
     policies, others, size = [], [], 0
     for path in sorted(files, key=lambda path: (path.suffix not in SURE, path)):
         reason = "" if path == directory else _other(path)
@@ -120,7 +123,7 @@ def _size(path: Path) -> int:
 
 
 def _other(path: Path) -> str:
-    """What a file is if it is no policy, else ""."""
+    """Returns the reason to skip a file, such as "a kubeconfig", or "" for a policy file."""
     head = head_of(path)
     if head is None or _POLICY.search(head):
         return "" if head or path.suffix in SURE else "cannot be read"
@@ -149,9 +152,9 @@ def lies_in(path: Path, folders: Collection[Path]) -> bool:
 
 
 def not_looked_at(directory: Path, read: Collection[Path], manifests: Iterable[Path] = ()) -> list[LeftOut]:
-    """Files in and below a directory that hold policies or are left over from them, and that `policy_files` passes over.
+    """Returns the policies and editor leftovers in and below a directory that `policy_files` skips.
 
-    `manifests`: folders that are read otherwise.
+    `manifests`: folders to ignore because they are read separately.
     """
     if not directory.is_dir():
         return []

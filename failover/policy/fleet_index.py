@@ -1,4 +1,4 @@
-"""Finds a fleet's clusters by name, domain and label, each in the time that its answer takes."""
+"""Indexes a fleet's clusters by name, failure domain and label, so that a lookup need not scan the whole fleet."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -28,9 +28,9 @@ class Placed:
 
 
 class FleetIndex:
-    """The same answers as a walk over `fleet`, which thousands of applications ask for. Clusters come in its order.
+    """Cached lookups in `fleet`, which thousands of applications repeat. Results keep the fleet's order of clusters.
 
-    `placed`: answers of `placing.placed_of`, which many workloads share.
+    `placed` caches the results of `placing.placed_of`, which many workloads share.
     """
 
     def __init__(self, fleet: Fleet) -> None:
@@ -57,7 +57,7 @@ class FleetIndex:
         return found[0] if len(found) == 1 else None
 
     def clusters_in(self, domain: Domain | None) -> Iterable[ClusterEntry]:
-        """Clusters of a domain; none of no domain."""
+        """Returns the clusters of a domain. The result is empty if `domain` is None."""
         return self._members.get(domain, ()) if domain is not None else ()
 
     def labelled(self, labels: Mapping[str, str]) -> Iterable[ClusterEntry]:

@@ -1,4 +1,7 @@
-"""The generation of a policy: a hash over all its values, by which plans and probe lists name it, and how two differ."""
+"""Computes the generation of a policy: a hash of all its values, by which plans and probe lists identify the policy.
+
+Also describes which applications and clusters a newer policy has removed.
+"""
 
 import hashlib
 import re
@@ -12,7 +15,7 @@ _PLACEHOLDER = re.compile(r'(?<="placement":)"\\u0000([0-9]+)"')
 
 
 def generation_of(policy: Policy) -> str:
-    """The beginning of `digest(policy)`. Placements are encoded once: thousands of workloads have the same."""
+    """Returns a prefix of `digest(policy)`. Each placement is encoded only once, because thousands of workloads may share it."""
     made = hashlib.sha256()
     for part in _parts(policy):
         made.update(part)
@@ -40,7 +43,7 @@ def _parts(policy: Policy) -> Iterator[bytes]:
 
 
 def no_longer_named(before: Policy, after: Policy) -> str:
-    """`; no longer in it: application shop`: what a file that is gone took away."""
+    """Returns a message suffix that lists the applications and clusters missing from `after`, or "" if none are."""
     applications = {item.name for item in after.applications}
     clusters = {item.name for item in after.fleet.clusters}
     gone = [f"application {item.name}" for item in before.applications if item.name not in applications]

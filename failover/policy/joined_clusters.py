@@ -1,6 +1,6 @@
-"""Puts clusters that have documents of their own into the tree of the Fleet, so that everything else knows one tree.
+"""Merges separate Cluster documents into the Fleet's tree of providers, regions and datacenters, so other code sees one tree.
 
-Problems of such a cluster are told at its own place, and its relative paths start from its own file.
+A merged cluster's problems are reported in its own file, and its relative paths are resolved from that file.
 """
 
 from collections.abc import Iterable, Sequence
@@ -14,12 +14,12 @@ from failover.policy.fleet_document import ClusterDocument, Datacenter, Provider
 from failover.policy.marked import Marked, Path_
 
 Level = tuple[str, type[Provider] | type[Region] | type[Datacenter], str]
-"""Name and kind of a domain, and the field that holds what lies in it."""
+"""The name and kind of a domain, and the field that lists its children."""
 
 
 @dataclass(slots=True)
 class MarkedTree(Marked):
-    """The Fleet's document with the places of clusters that stand elsewhere. `origins`: by the path in the tree."""
+    """The Fleet document with source positions for merged clusters. `origins` maps a path in the tree to its Cluster document."""
 
     origins: dict[Path_, Marked] = field(default_factory=dict)
 
@@ -88,7 +88,7 @@ def _levels(item: Parsed) -> list[Level]:
 def _inserted(
     nodes: list[Any], levels: Sequence[Level], item: Parsed, place: Path_, origins: dict[Path_, Marked]
 ) -> list[Any]:
-    """The nodes of one level with the cluster below the one that it names. A node that is missing is made."""
+    """Returns one level of the tree with the cluster inserted below the matching node. Creates the node if it is missing."""
     (name, kind, below), *deeper = levels
     at = next((number for number, node in enumerate(nodes) if node.name == name), len(nodes))
     empty: dict[str, Any] = {"name": name, below: []}

@@ -18,7 +18,7 @@ CORES_OF_A_POD = 256
 def check_amounts(
     item: Parsed, place: Path_, amounts: Mapping[str, Decimal], *, of_a_pod: bool
 ) -> Iterator[Problem]:
-    """Refuses what cannot be meant, and warns of what hardly can be. `of_a_pod`: else of a whole cluster."""
+    """Yields errors for impossible amounts and warnings for unlikely ones. `of_a_pod` is false for a whole cluster's amounts."""
     for name, amount in amounts.items():
         here = (*place, name)
         if name in IN_BYTES and amount != int(amount):

@@ -97,7 +97,7 @@ def _workload(
 
 
 def _manifests(item: Parsed, known: Known) -> Iterator[Problem]:
-    """What the policy says of its manifests. Their folder is read apart: what is wrong there stops no policy."""
+    """Checks the policy fields about manifests. The manifests are read separately, so errors in them never block the policy."""
     spec = item.document.spec
     if not spec.has_manifests:
         used = any(one.placement is spec.placement for one in spec.workloads)

@@ -19,7 +19,7 @@ from failover.policy.marked import Marked
 
 PolicyPath = tuple[str | int, ...]
 DriverFields = Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]]
-"""By driver: the fields that it needs, and those that it may have besides."""
+"""For each driver, the required fields and the optional fields."""
 OF_SPEC: DriverFields = {
     "cloudnative-pg": ((), ()),
     "patroni": (("fence",), ("credentials_file", "ca_file")),
@@ -56,7 +56,10 @@ def check_databases(parsed: Sequence[Parsed], broken: Sequence[Marked], known: K
 
 
 def members_among_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterator[Problem]:
-    """A plan would scale such a member like any workload: a copy down to nothing, and a fenced writer up again."""
+    """Reports database members that are also workloads of an application.
+
+    A plan would scale them like any workload, and could stop a standby database or restart a fenced primary.
+    """
     for item in documents_of(parsed, DatabaseDocument):
         for number, one in enumerate(item.document.spec.members):
             wanted = ("StatefulSet", one.namespace, one.stateful_set)

@@ -1,4 +1,4 @@
-"""Checks Drill documents: what takes part exists and can move, and no drill is due while another is under way."""
+"""Checks Drill documents: the named domains, applications and databases must exist and be movable, and drills must not overlap."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
@@ -118,7 +118,7 @@ def _connection_drain_s(item: Parsed, applications: Mapping[str, Any]) -> float:
 
 
 def _overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
-    """`timed`: each drill with its trigger, and its wait for open connections."""
+    """Reports drills whose schedules overlap. `timed` lists each drill with its trigger and its wait for open connections."""
     for (at, (item, own, wait_s)), (other_at, (other, theirs, _)) in product(enumerate(timed), repeat=2):
         spec, name = item.document.spec, other.document.metadata.name
         if other_at < at and (met := _meeting(own, theirs, timedelta(0), SECOND)):
@@ -137,7 +137,10 @@ def _overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
 
 
 def _meeting(first: Any, second: Any, least: timedelta, below: timedelta) -> tuple[datetime, datetime] | None:
-    """Starts of two triggers, the second at least `least` and less than `below` after the first. It skips starts that cannot meet."""
+    """Returns start times at which `second` fires at least `least` and less than `below` after `first`, or None.
+
+    The search skips start times that cannot match.
+    """
     at = FIRST
     for _ in range(STARTS_MAX):
         one = _next(first, at)

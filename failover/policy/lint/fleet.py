@@ -22,7 +22,7 @@ REFERENCES_NEEDED = 2
 INTERVAL_MAX_S = 600.0
 CONFIRM_MAX_S = 3600.0
 SHARES_BELOW = 0.5
-"""Less headroom than so many percent is meant as a share."""
+"""A headroom below this percentage is assumed to be a fraction written by mistake, such as 0.05 for 5 %."""
 PRICES_APART = 100.0
 """Prices of the same resource that differ by more than this factor are probably of different units."""
 
@@ -85,7 +85,7 @@ def _folders(item: Parsed) -> Iterator[Problem]:
 
 
 def _prices(item: Parsed, known: Known) -> Iterator[Problem]:
-    """Warns of a price that is over `PRICES_APART` times the cheapest: it may be of a month or of a machine, not of a core's hour."""
+    """Warns of a price over `PRICES_APART` times the cheapest, which may be per month or per machine instead of per core-hour."""
     cheapest: dict[str, tuple[float, str]] = {}
     entries = known.fleet.clusters if known.fleet is not None else ()
     for entry in entries:
@@ -145,7 +145,7 @@ def _clusters(item: Parsed) -> Iterator[Problem]:
 
 
 def _may_probe(address: str, allowed: list[ipaddress.IPv4Network | ipaddress.IPv6Network]) -> str:
-    """Why probes may not go there, or "". Vantages check the addresses of a host name as they resolve it."""
+    """Returns why an address may not be probed, or "". Vantages check a host name's addresses when they resolve the name."""
     try:
         ip = ipaddress.ip_address(address)
     except ValueError:
@@ -226,7 +226,7 @@ def _vantages(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
 
 
 def _references(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
-    """For each judged region, and any other lost with it, at least two references lie outside both."""
+    """Checks that each vantage keeps at least two references when any two regions are lost together."""
     assert known.fleet is not None
     regions = known.fleet.regions()
     for number, one in enumerate(item.document.spec.vantages):
