@@ -28,9 +28,9 @@ def open_zones(
 ) -> dict[ZoneName, DNSZone]:
     """An adapter for every zone of the policy. Nothing is sent and no key is read until the first use.
 
-    `already`: open adapters. One whose zone has not changed is used again. `store`: where switches keep their
-    resting states, and Route 53 its health checks; without it switches can only be read, with those in `documents`.
-    Raises LocalFault for an unknown provider.
+    `already`: open adapters, reused for unchanged zones. `store`: holds the baselines of global load balancers and Route 53's
+    health checks. Without a store, load balancers are read-only and take their baselines from `documents`. Raises LocalFault
+    for an unknown provider.
     """
     zones: dict[ZoneName, DNSZone] = {}
     for zone in policy.zones:

@@ -48,7 +48,7 @@ class ZoneAdapter(DNSZone, ABC):
         return CAPABILITIES[self.entry.provider]
 
     def use_store(self, store: Store | None, documents: Documents) -> None:
-        """Gives it the store, or for a command that only looks the store's documents."""
+        """Gives the adapter the store, or only the store's documents for a read-only command."""
 
     def follow(self, policy: Policy) -> None:
         """Follow a new policy: the other providers that serve this zone, and the clusters."""
@@ -97,7 +97,7 @@ class ZoneAdapter(DNSZone, ABC):
     async def _remove(
         self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None
     ) -> int:
-        """Reads the fence last: records that another selftest has just created come with its fence."""
+        """Deletes scratch records. Must read the fence last, to notice records that another selftest has just created."""
 
     def _require_scratch_fence(self, found: Sequence[FenceRecord], expected: FenceRecord | None) -> None:
         if next(iter(found), None) != expected:

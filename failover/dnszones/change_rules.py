@@ -83,7 +83,7 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
 
 
 def _refuse_unsafe_weights(zone: Zone, after: RecordSet, what: str) -> None:
-    """Clients see weights that are all 0 as an equal split, the opposite of what they seem to say."""
+    """Raises Rejected for invalid weights. For example, all zeros would split traffic equally instead of stopping it."""
     if not after.weights:
         return
     able = CAPABILITIES[zone.provider]

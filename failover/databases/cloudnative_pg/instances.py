@@ -1,4 +1,6 @@
-"""Asks the instance managers in a member's pods what PostgreSQL does. Their error texts are never quoted: one may hold a password."""
+"""Reads PostgreSQL's state from the instance managers in a member's pods. Their errors may contain a password and are never
+quoted.
+"""
 
 import asyncio
 from dataclasses import dataclass
@@ -15,9 +17,9 @@ from failover.model.errors import Unavailable
 from failover.model.replication import MemberRole
 
 NO_SERVER = ("no such file or directory", "connection refused")
-"""Of PostgreSQL's socket. A server that says it is shutting down may still serve its open connections."""
+"""Socket errors that show PostgreSQL has stopped. A server that is only shutting down may still serve open connections."""
 TIMELINE_DIGITS = 8
-"""The name of a log file begins with its timeline."""
+"""A WAL file name begins with this many digits of timeline."""
 
 
 class PgStatus(CnpgShape):
@@ -85,7 +87,7 @@ def _without_status(pod: str, answer: ApiResponse) -> Instance:
 
 
 def _of_status(pod: str, status: PgStatus) -> Instance:
-    """A stopped server still has `isPrimary`. Only a position shows that one runs."""
+    """Interprets a status response. A stopped server still reports `isPrimary`, so only a WAL position proves that it runs."""
     if status.is_primary and status.current_lsn:
         timeline = int(status.log_file[:TIMELINE_DIGITS], 16)
         return Instance(
@@ -111,7 +113,7 @@ def _of_status(pod: str, status: PgStatus) -> Instance:
 
 
 async def ask_all(api: DirectRequests, namespace: str, settings: CnpgSettings, within_s: float) -> Instance:
-    """The instance that is furthest from being stopped. Raises TargetError."""
+    """Queries all instances and returns the most active: writer, then unknown, standby, stopped. Raises TargetError."""
     selector = quote(f"cnpg.io/cluster={settings.metadata.name},cnpg.io/podRole=instance")
     listed = await api.get(f"/api/v1/namespaces/{namespace}/pods?labelSelector={selector}")
     try:

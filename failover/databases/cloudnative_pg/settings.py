@@ -1,6 +1,6 @@
-"""Reads a Cluster: the role that it asks for, and what its operator is in the middle of. No I/O.
+"""Parses a CloudNativePG Cluster resource: the configured role and any operator action in progress. No I/O.
 
-Its status also says `healthy` of a member that is cut off or stopped, so no role and no position comes from here.
+The actual role and WAL position never come from here, because the status says `healthy` even for an isolated or stopped member.
 """
 
 import base64
@@ -116,7 +116,7 @@ class CnpgSettings(CnpgShape):
 
     @property
     def is_fed_by_archive(self) -> bool:
-        """A writer is, if it would be as a copy of any other member."""
+        """Whether the member replicates from a WAL archive. For a writer: whether it would, whichever member it followed."""
         source = self.replica.get("source") if self.is_copy else None
         entries = [
             one
@@ -127,7 +127,7 @@ class CnpgSettings(CnpgShape):
 
     @property
     def standbys_needed(self) -> int:
-        """The instances beside the primary without which no commit returns. Standbys outside the Cluster cannot be counted."""
+        """How many synchronous standbys a commit needs. 0 if some are outside the Cluster, where they cannot be counted."""
         wanted = self.spec.postgresql.synchronous
         is_own = not (wanted.standby_names_pre or wanted.standby_names_post)
         return wanted.number if wanted.data_durability != "preferred" and is_own else 0
@@ -161,19 +161,23 @@ class CnpgSettings(CnpgShape):
 
     @property
     def configured(self) -> MemberRole:
-        """The operator fences a writer while it makes a copy of it."""
+        """The configured role. The operator's own fence during a demotion does not count as stopped."""
         if self.is_fenced and (not self.is_copy or FENCED_BY_US in self.metadata.annotations):
             return MemberRole.STOPPED
         return MemberRole.COPY if self.is_copy else MemberRole.WRITER
 
     @property
     def version(self) -> str:
-        """It moves with the `spec` and the fence. `resourceVersion` also moves with the status, all through a role change."""
+        """A version that changes only with the `spec` and the fence. `resourceVersion` also changes with each status update."""
         return f"{self.metadata.uid}/{self.metadata.generation}{'/fenced' * self.is_fenced}"
 
     @property
     def handover(self) -> Handover | None:
-        """The token has the beginning of the shutdown checkpoint, which a copy reaches with the record before. So one byte more."""
+        """The demotion token and the WAL position that the next writer must reach.
+
+        The token gives the start of the shutdown checkpoint, which a standby already reaches with the previous record, so one
+        byte is added.
+        """
         token = self.status.demotion_token
         if not (token and self.is_copy):
             return None
@@ -196,7 +200,7 @@ class CnpgSettings(CnpgShape):
         return ""
 
     def obstacles(self, others: Iterable[str]) -> Iterator[str]:
-        """`others`: the `own_name` of each member that it may have to follow."""
+        """Reasons that block a role change. `others`: the `own_name` of each possible replication source."""
         if self.is_hibernated:
             yield HIBERNATED
         if self.replica.get("enabled") is not None:
@@ -211,7 +215,7 @@ class CnpgSettings(CnpgShape):
 
 
 def position_of(text: str) -> int | None:
-    """Of PostgreSQL's `16/B374D848`; None for an empty one. Raises ValueError."""
+    """Converts an LSN such as `16/B374D848` to an integer; None for empty text. Raises ValueError."""
     if not text:
         return None
     high, low = text.split("/")

@@ -1,1 +1,1 @@
-"""The driver for Patroni from 4.1, by its REST API. No sentence quotes an answer: Patroni's configuration may hold passwords."""
+"""The driver for the REST API of Patroni 4.1 and later. Messages never quote a response, which may contain passwords."""

@@ -1,4 +1,6 @@
-"""Turns the answers of a member's instances into one look, and a change of role into a patch of Patroni's configuration."""
+"""Combines the responses of a member's Patroni instances into one observed state (`Look`), and builds the configuration patches
+that change its role. In names, a "copy" is a standby database.
+"""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -15,7 +17,7 @@ from failover.model.ids import ClusterName
 from failover.model.replication import Handover, Look, MemberRole
 
 VERSION_MIN = (4, 1)
-"""An older one demotes by an immediate shutdown, which keeps the last writes from the copy."""
+"""Older versions demote by immediate shutdown, so the last writes do not reach the standby database."""
 MAKE_A_COPY = ("host", "port", "restore_command")
 """Patroni is a standby cluster while `standby_cluster` has one of these. It ignores keys that it does not know."""
 KEPT_RESTORE = "failover_restore_command"
@@ -79,7 +81,9 @@ def status_of(name: str, answer: Mapping[str, Any]) -> PatroniStatus:
 
 
 def leader_of(statuses: Mapping[str, PatroniStatus]) -> str | None:
-    """A writer comes first, of two the later timeline. Of two standby leaders, the one that is less far."""
+    """The name of the leading instance. Prefers the writer with the latest timeline, then the standby leader that has replayed
+    least.
+    """
 
     def rank(name: str) -> tuple[bool, int]:
         one = statuses[name]
@@ -163,7 +167,9 @@ def is_strict(config: Mapping[str, Any]) -> bool:
 
 
 def _commit_obstacle(config: Mapping[str, Any], leader: PatroniStatus | None) -> str:
-    """Patroni lowers `synchronous_node_count` to the instances that it has, but in strict mode never below one."""
+    """Why commits would block, or "". Patroni lowers `synchronous_node_count` to the available instances, but in strict mode never
+    below one.
+    """
     if leader is None or not is_strict(config):
         return ""
     if any(
@@ -212,7 +218,7 @@ def standby_settings(config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def version_of(config: Mapping[str, Any]) -> str:
-    """Of the role alone. It goes into the journal, and a `restore_command` may hold a password."""
+    """A digest of the role settings, for the journal. Omits the text of `restore_command`, which may contain a password."""
     standby = standby_settings(config)
     return digest((str(standby.get("host")), str(standby.get("port")), bool(standby.get("restore_command"))))[
         :12
@@ -227,7 +233,7 @@ def source_of(database: Database, cluster: ClusterName, standby: Mapping[str, An
 
 
 def at_host_of_source(database: Database, standby: Mapping[str, Any]) -> list[DatabaseMember]:
-    """`host` may list the instances of the source."""
+    """The members whose host is in `standby_cluster.host`, which may list several instances."""
     hosts = {one.strip().lower().rstrip(".") for one in str(standby.get("host") or "").split(",")}
     return [one for one in database.members if one.host.lower().rstrip(".") in hosts]
 

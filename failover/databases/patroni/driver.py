@@ -1,4 +1,6 @@
-"""The DatabaseDriver port for Patroni. A member is one Patroni cluster, and `standby_cluster` in its configuration makes it a copy."""
+"""The DatabaseDriver for Patroni. Each member is one Patroni cluster, which is a standby database if its configuration has
+`standby_cluster`. A "look" is one poll of a member's state.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
@@ -22,7 +24,7 @@ from failover.model.replication import LOOK_TIMEOUT_S, Look, MemberRole
 from failover.model.text import one_line
 
 STATUSES_S, WHOLE_S = LOOK_TIMEOUT_S - 0.8, LOOK_TIMEOUT_S - 0.2
-"""From the beginning of a look. One that ran into the caller's limit would lose what the other instances have said."""
+"""Timeouts from the start of a poll. They expire before the caller's timeout, which would discard the responses received so far."""
 OTHERS_S = 0.5
 """Once the leader has answered, the other instances have this long."""
 
@@ -32,7 +34,9 @@ Found = TypeVar("Found")
 
 @dataclass(slots=True, kw_only=True)
 class MemberAnswers:
-    """The answers at one member. `errors`: of the instances and the API server that gave none. `asked`: told the `config`."""
+    """One member's responses. `errors`: failed requests to instances or the API server. `asked`: the instance that supplied
+    `config`.
+    """
 
     pods: StatefulSet | None = None
     instances: Sequence[PatroniInstance] = ()
@@ -42,7 +46,7 @@ class MemberAnswers:
     errors: list[TargetError] = field(default_factory=list)
 
     async def attempt(self, name: str, question: Awaitable[Found], until: float) -> Found | None:
-        """None, and an entry in `errors`, if it has no answer by that time of the loop."""
+        """Awaits `question` until the event loop time `until`. On failure, adds to `errors` and returns None."""
         try:
             async with asyncio.timeout_at(until):
                 return await question
@@ -54,7 +58,7 @@ class MemberAnswers:
 
     @property
     def error(self) -> TargetError:
-        """Our own fault comes first: the instance behind it may write."""
+        """The error to report. A LocalFault has priority, because that instance may still accept writes."""
         ours = (one for one in self.errors if isinstance(one, LocalFault))
         return next(ours, self.errors[0] if self.errors else Unavailable("it has no pod"))
 
@@ -146,7 +150,7 @@ class PatroniDriver:
         return await read_stateful_set(cluster, member)
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
-        """Never by a demotion: Patroni would rewind the member, and erase the writes that the new writer lacks."""
+        """Scales the StatefulSet to 0. A demotion would make Patroni rewind the member and erase writes that the new writer lacks."""
         member = self._database.member(change.cluster)
         if not member.stateful_set:
             raise Rejected(
@@ -163,7 +167,7 @@ class PatroniDriver:
         await _configure(permit, change, read, lambda config: answers.as_copy(config, source))
 
     async def promote(self, permit: Permit, change: DatabaseChange) -> None:
-        """A fenced member starts with the role that it had."""
+        """Promotes the member. A fenced member is only restarted, in its previous role."""
         read = await self._read(self._database.member(change.cluster))
         if read.pods is not None and read.pods.replicas == 0:
             await read.pods.lift_fence(permit, change.cluster_uid)
@@ -215,7 +219,9 @@ class PatroniDriver:
 
 
 def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[RightProblem]:
-    """A standby cluster connects under its instance's name, and can then pass for the writer's synchronous standby."""
+    """Finds instance names shared between members. A standby cluster with such a name can pass for the writer's synchronous
+    standby.
+    """
     names = {at: {one.patroni.name for one in read.statuses.values()} - {""} for at, read in readings.items()}
     for first, second in combinations(sorted(readings), 2):
         if same := sorted(names[first] & names[second]):
@@ -253,7 +259,9 @@ async def _configure(
     read: MemberAnswers,
     patch: Callable[[dict[str, Any]], dict[str, Any]],
 ) -> None:
-    """Patroni takes no precondition, so it is checked here. A paused one would accept the patch, and act on it some day."""
+    """Patches the configuration after checking its version, since Patroni has no preconditions. Refuses while Patroni is paused,
+    because the patch would take effect at an unknown later time.
+    """
     if read.asked is None or read.config is None:
         raise read.error
     if answers.is_paused(read.config):

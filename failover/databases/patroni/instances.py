@@ -48,7 +48,7 @@ class PatroniClient:
     async def request(
         self, url: str, path: str, body: Any = None, permit: Permit | None = None
     ) -> ApiResponse:
-        """A GET, or with a body a PATCH. Only that needs the password, which is read anew each time."""
+        """Sends a GET, or a PATCH if there is a body. Only a PATCH needs the password, which is reread each time."""
         headers = {} if body is None else self._authorization()
         self._session = self._session or aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(force_close=True, ssl=self._tls),
@@ -112,7 +112,7 @@ class AtUrl:
         _accepted(self.name, await self.client.request(self.name, "/config", body, permit))
 
     async def prove_access(self) -> None:
-        """Patroni checks the caller first, and then refuses an empty change with 400. Raises TargetError."""
+        """Tests write access with an empty patch, which Patroni authenticates and then refuses with 400. Raises TargetError."""
         answer = await self.client.request(self.name, "/config", {})
         if answer.status not in (200, 400):
             raise Rejected(
@@ -150,7 +150,7 @@ class InPod:
 
     @contextmanager
     def _refusals(self) -> Iterator[None]:
-        """The API server has just taken our credentials for a read, so a refusal that names no right is Patroni's."""
+        """Attributes a refusal that names no permission to Patroni, since the API server just accepted the credentials for a read."""
         try:
             yield
         except MissingRight:

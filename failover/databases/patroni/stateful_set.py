@@ -23,7 +23,7 @@ OPERATORS = {
     "pgv2.percona.com/version": "Percona's operator",
     "stackgres.io/cluster-name": "StackGres",
 }
-"""By a label that each puts on its StatefulSets."""
+"""Operators, keyed by the label that each puts on its StatefulSets."""
 NOT_OURS = "its StatefulSet was scaled to 0, and not by failover: scale it up yourself"
 
 
@@ -50,7 +50,7 @@ class StatefulSet:
 
     @property
     def replicas_before_fence(self) -> int:
-        """0 if there was none."""
+        """The replica count saved by the fence; 0 if not fenced."""
         text = str((self.item["metadata"].get("annotations") or {}).get(FENCED_REPLICAS, ""))
         return int(text) if re.fullmatch(r"[0-9]{1,4}", text) else 0
 
@@ -88,7 +88,7 @@ class StatefulSet:
             await self._scale(permit, cluster_uid, 0, str(self.replicas))
 
     async def lift_fence(self, permit: Permit, cluster_uid: str) -> None:
-        """A guessed number could leave out the pod that has the latest writes."""
+        """Restores the saved replica count. Never guesses, which could omit the pod with the latest writes."""
         if not self.replicas_before_fence:
             raise Rejected(f"{self.cluster.name}: {NOT_OURS}", target=self.cluster.name)
         await self._scale(permit, cluster_uid, self.replicas_before_fence, None)
@@ -107,7 +107,7 @@ def path_of(member: DatabaseMember) -> str:
 
 
 async def read_stateful_set(cluster: KubeCluster, member: DatabaseMember) -> StatefulSet:
-    """The pods are listed after the object, so that none can be created unseen behind 0 replicas. Raises TargetError."""
+    """Reads the StatefulSet and then its pods. In that order, no new pod is missed when replicas is 0. Raises TargetError."""
     where = f"StatefulSet {member.namespace}/{member.stateful_set}"
     try:
         item = await cluster.direct.get(path_of(member))

@@ -1,4 +1,4 @@
-"""Requests to Azure Resource Manager: credentials, and its errors as ours. The SDKs never repeat a request."""
+"""Sends authenticated requests to Azure Resource Manager and translates failures into TargetError. SDK retries are off."""
 
 import json
 import os
@@ -29,13 +29,13 @@ ENVIRONMENT = {
     "federatedTokenFile": "AZURE_FEDERATED_TOKEN_FILE",
     "authorityHost": "AZURE_AUTHORITY_HOST",
 }
-"""The keys of a credentials file, and the variables that count without one. AKS sets those of a workload identity."""
+"""The keys of a credentials file, and the environment variables used without a file. AKS sets them for a workload identity."""
 
 BUSY = ("Another operation is pending", "Conflicting changes were detected")
 """Azure DNS and Traffic Manager refuse with these words while another write is under way. Lasting conflicts have the same code."""
 
 QUIET_S, QUIET_MAX_S = 1.0, 60.0
-"""The pause after a refusal that names none, and the longest one."""
+"""The pause after throttling without `Retry-After`, and the maximum pause."""
 
 Answer = TypeVar("Answer")
 
@@ -104,7 +104,7 @@ class AzureClient(VendorClient):
         return sdk
 
     def _credential(self, limits: Mapping[str, float]) -> Any:
-        """Never the SDK's default chain, which tries programs and addresses one after another, for minutes."""
+        """Builds the credential from a file or the environment. Avoids the SDK's default chain, which can search for minutes."""
         identity, file = self._import("azure.identity"), self._entry.credentials_file
         try:
             if file:

@@ -1,10 +1,10 @@
-"""Public zones at Azure DNS, which has no batch.
+"""The adapter for public zones at Azure DNS, which has no atomic batch.
 
-A change writes one record set at a time under `If-Match`: first those that only gain values, last those that only lose some,
-and then the fence. So a fence in the zone shows that its whole change is there.
+A change writes one record set at a time under `If-Match`: additions first, removals last, and then the fence. A written fence
+therefore proves that the whole change was applied.
 
-Until the fence has a leader's epoch, its record sets carry that epoch in their metadata. Then it takes the key out again.
-A stale controller reads the fence after the record sets, so it meets the key, the newer fence, or another ETag.
+Until the fence has a new leader's epoch, that leader marks the record sets with the epoch in their metadata, and removes the
+mark afterwards. A former leader reads the fence after the record sets, so the mark, the newer fence or a changed ETag stops it.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -72,7 +72,7 @@ class AzureZone(RereadingZone):
     # -- reading -------------------------------------------------------------------------------------------------------
 
     async def _list(self, name: str, *, urgent: bool) -> list[Mapping[str, Any]]:
-        """A name is read type by type, because listings are scarce."""
+        """Lists the zone, or one DNS name. A name is read type by type, because listings have a low rate limit."""
         found: list[Mapping[str, Any]] = []
         if name:
             for kind in ("TXT",) if name.startswith("_failover-") else [one.value for one in WIRE_TYPES]:
@@ -124,7 +124,7 @@ class AzureZone(RereadingZone):
         return found
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
-        """Also warns of record sets that still carry our key."""
+        """Also warns of record sets that still have the epoch mark."""
         problems = await super().check(names)
         marked = [
             " ".join(key) for key in names if key in self._last_read and _epoch_of(self._last_read[key])
@@ -156,7 +156,7 @@ class AzureZone(RereadingZone):
             await self._unmark(permit, change)
 
     async def _unmark(self, permit: Permit, change: ZoneChange) -> None:
-        """Takes the key out of the record sets that were written, and out of a few where an earlier change has left it."""
+        """Removes the epoch mark from the record sets just written, and from a few that earlier changes left marked."""
         own = (one for one in self._last_read.items() if self._applications.get(one[0]) == change.application)
         left = [(key, one) for key, one in own if _epoch_of(one)][: self.capabilities.atomic_names]
         known = dict(left) | self._grouped(self._written, None)
@@ -169,11 +169,11 @@ class AzureZone(RereadingZone):
                     await self._submit_patiently(same, partial(self._require_valid, permit))
 
     def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
-        """The fence last: a newer leader takes its key out only after it has written the fence."""
+        """Reads the fence last, because a newer leader removes its epoch mark only after writing the fence."""
         return super()._readings(change)[::-1]
 
     def _compared(self, change: ZoneChange) -> ZoneChange:
-        """A newer leader's epoch is in the record sets before it is in the fence."""
+        """Also raises FencedOff for a newer epoch mark, which appears before the newer fence does."""
         compared, ours = super()._compared(change), change.fence_after.epoch
         for item in (one for one in compared.changes if one.before is not None):
             if (epoch := _epoch_of(self._last_read[item.after.key])) > ours:
