@@ -1,8 +1,8 @@
-"""Finds intermittent failures: regions that flap, or fail for a part of their requests, so that each success stops the confirm
-clock. What adds up over ten minutes convicts them.
+"""Finds regions that flap or fail some of their requests. Each success resets the normal confirmation, so this module adds up the
+failures of ten minutes instead.
 
-A vantage convicts a cluster that failed again and again for a third of that time, while every other region failed less than a
-tenth as much for it. That takes a quorum. One vantage outside that sees the cluster serve well prevents it.
+A vantage "convicts" a cluster (finds it failing) if the cluster failed repeatedly for a third of that time, while every other
+region failed less than a tenth as much. A quorum must agree, and no outside vantage may see the cluster serve well.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -21,22 +21,22 @@ from failover.model.timing import Timing
 from failover.model.verdict import Evidence, IntermittentFailure
 
 FAILED = 1 / 3
-"""Of ten minutes."""
+"""The fraction of ten minutes for which a cluster must fail."""
 ELSEWHERE = 1 / 10
-"""Of what the cluster itself failed: more elsewhere is a fault of the vantage, or of everything."""
+"""Limit for failures of other regions, as a fraction of the cluster's own. More suggests a faulty vantage or a global fault."""
 WELL = 1 / 6
-"""A vantage sees a cluster serve well if fewer of its probes failed, in ten minutes or in the last two."""
+"""A vantage sees a cluster serve well if less than this fraction of its probes failed, in ten minutes or in the last two."""
 LATELY_S = 120.0
 RELAPSES_MIN = 3
-"""One outage is not intermittent, and ends with its first success."""
+"""How often a cluster must fail again after a success. A single outage is not intermittent, and ends with the first success."""
 STAYS = 0.5
-"""A failure that was found lasts until it is below this part of the limits."""
+"""Hysteresis: a detected failure lasts until it falls below this fraction of the limits."""
 CHECK_EVERY_S = 1.0
 
 
 class _VantageStats(Struct, frozen=True):
-    """What one vantage saw of one cluster. `failed_s`: of the last ten minutes. `share`: of its probes that failed, in ten
-    minutes or in the last two, whichever is less.
+    """One vantage's statistics for one cluster. `failed_s`: seconds of failure in the last ten minutes. `share`: the fraction of
+    failed probes, in ten minutes or in the last two, whichever is less.
     """
 
     vantage: VantageName
@@ -51,7 +51,9 @@ _Worst = Mapping[VantageName, tuple[tuple[RegionName, float], ...]]
 
 
 def update_intermittent(state: HealthState, now: Now) -> HealthState:
-    """Checks once a second: ten minutes change slowly, and there may be a thousand clusters."""
+    """Updates the intermittent failures, at most once a second: the statistics change slowly, and there may be a thousand
+    clusters.
+    """
     if now.mono - state.looked_mono < CHECK_EVERY_S and state.warm_cause is None:
         return state
     found = tuple(_find(state, now)) if state.warm_cause is None else ()
@@ -90,13 +92,13 @@ def _failing_for(state: HealthState, watched: JudgedCluster) -> int:
 
 
 def _relapsing_for(state: HealthState, watched: JudgedCluster) -> int:
-    """How many vantages saw it fail anew often enough to convict it."""
+    """How many vantages saw the cluster fail after a success at least `RELAPSES_MIN` times."""
     shares = [item.failing for item in state.series[watched.data_keys[0]].values()]
     return sum([share is not None and share.relapses >= RELAPSES_MIN for share in shares])
 
 
 def _sights(state: HealthState, watched: JudgedCluster, timing: Timing, now: Now) -> Iterator[_VantageStats]:
-    """The sights of all vantages outside that may vote and have a recent probe of this warm-up."""
+    """The statistics of each outside vantage that may vote and has a recent probe since the latest warm-up began."""
     by_vantage = state.series.get(watched.data_keys[0], {})
     for seat in state.seats[watched.region]:
         found = by_vantage.get(seat.vantage)
@@ -136,7 +138,7 @@ def _worst_regions(clusters: Collection[JudgedCluster], sights: _Sights) -> _Wor
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _RegionCheck:
-    """Judges the clusters of one region. `ease`: factor of the limits, below 1 to keep what was found before."""
+    """Judges the clusters of one region. `ease` multiplies the limits, and is below 1 for a region already found to be failing."""
 
     region: RegionName
     sights: _Sights
@@ -145,7 +147,9 @@ class _RegionCheck:
     ease: float
 
     def convicts(self, cluster: ClusterName, limit: float) -> tuple[_VantageStats, ...]:
-        """The vantages that saw it fail for this part of ten minutes; none if they are no quorum, or if one sees it serve well."""
+        """The vantages that saw the cluster fail for the fraction `limit` of ten minutes. Empty without a quorum, or if any
+        vantage sees the cluster serve well.
+        """
         sights = self.sights[cluster]
         if any(sight.share < WELL * self.ease for sight in sights):
             return ()

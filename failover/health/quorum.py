@@ -17,9 +17,11 @@ from failover.model.verdict import Evidence, SignalState, SignalView, Vote, Vote
 
 FOREVER = float("inf")
 LARGE_QUORUM = 3
-"""So many vantages and one more hardly ever fail together by chance."""
+"""With a quorum of this size, the quorum and one more vantage hardly ever fail together by chance."""
 LINGERING_WITNESSES = 2
-"""So many vantages keep a subject DEGRADED that a quorum has found to be so: with few errors each sees some only now and then."""
+"""A subject stays DEGRADED while this many vantages see errors. No quorum is needed: at a low error rate, each vantage sees errors
+only occasionally.
+"""
 SAMPLES_MIN = 12
 """With fewer probes an error share means nothing."""
 
@@ -224,9 +226,9 @@ def _confirm_floor(
 
 
 def starts_with_failures(timing: Timing, *, outside: int, quorum: int) -> bool:
-    """Does the confirm clock start with the first failures of so many outside vantages, or only with their "down" votes?
+    """Whether the confirm clock starts with the first failures of the outside vantages, instead of with their "down" votes.
 
-    `confirm` must be long enough for `fall` probes: or fewer failures than before would confirm an outage.
+    `confirm` must be long enough for `fall` probes. Otherwise fewer than `fall` failures could confirm an outage.
     """
     return quorum >= LARGE_QUORUM and outside > quorum and timing.confirm_s >= timing.fall * timing.interval_s
 

@@ -1,7 +1,9 @@
-"""Turns the answers of a database's members into what is known: who writes, which copies follow, and up to which time each is safe.
+"""Derives a database's replication state from its members' answers: which member is the writer, which standby databases (`copies`)
+replicate from it, and the recovery point (`safe`) of each.
 
-No field of a copy is trusted for that. A copy that is cut off reports no lag, and one with another history reports positions too.
-So the writer is sampled, and a sample counts for a copy only once the copy was seen to replay the writer's log.
+A standby's own report is not trusted: a disconnected standby reports no lag, and a diverged one still reports log positions.
+Instead, the writer's position is sampled. A sample counts for a standby only after the standby was seen to replay the writer's
+log.
 """
 
 from collections.abc import Collection
@@ -22,15 +24,17 @@ from failover.model.replication import (
 from failover.model.time import Now
 
 SAMPLES_MAX = 64
-"""Beyond this, every second one of the older half goes. The time of a copy that is far behind gets coarser, and never later."""
+"""Above this count, every second sample of the older half is dropped. The recovery point of a standby that is far behind becomes
+less precise, but never later.
+"""
 SEGMENT_UNIT, QUIET_TAIL, SWITCH_LATE_S = 1 << 20, 1024, 10.0
 """Segments of the log are a multiple of SEGMENT_UNIT bytes. An idle server adds fewer than QUIET_TAIL bytes to a new one."""
 CLOCKS_APART_S = 30.0
-"""Another controller may have journaled a promotion by its own clock."""
+"""Allowed clock skew: another controller may have recorded a promotion with its own clock."""
 
 
 def after_failure(seen: Replication, cluster: ClusterName, error: str, *, our_fault: bool) -> Replication:
-    """The member keeps its last answer."""
+    """Records a failed query of a database member, and keeps the member's last answer."""
     return _with(seen, replace(seen.member(cluster), error=error, our_fault=our_fault))
 
 
@@ -43,7 +47,11 @@ def after_answer(
     when_asked: Replication,
     deposed: Collection[ClusterName],
 ) -> Replication:
-    """`when_asked`: what was known before the question left. A copy that was further then than the writer is now has forked."""
+    """Returns the replication state updated with one database member's answer.
+
+    `when_asked`: the state before the query was sent. A standby that was then ahead of the writer's current position has
+    diverged.
+    """
     before = seen.member(cluster)
     if before.asked_mono is not None and asked_mono < before.asked_mono:
         return seen
@@ -79,7 +87,9 @@ def _with(seen: Replication, member: MemberState) -> Replication:
 
 
 def _as_copy(before: MemberState, member: MemberState) -> MemberState:
-    """One that has gone back was restored or cloned anew, and begins without a proof."""
+    """Updates a standby database. If its position went backwards, it was restored or cloned again, and must prove again that it
+    replicates.
+    """
     position, earlier = member.look.position, before.look.position
     if position is not None and member.safe is not None and position < member.safe.position:
         member = replace(member, safe=None, follows=False, baseline=None)
@@ -97,7 +107,7 @@ def _as_copy(before: MemberState, member: MemberState) -> MemberState:
 
 
 def _takes_over(seen: Replication, cluster: ClusterName, deposed: Collection[ClusterName]) -> bool:
-    """Of two writers, the first one stays the source of the samples."""
+    """Whether samples are now taken from this writer. If there are two writers, the first remains the source."""
     if seen.writer is None or seen.writer == cluster or seen.writer in deposed:
         return True
     other = seen.member(seen.writer)
@@ -138,10 +148,10 @@ def _sampled(
 
 
 def _without_quiet_tail(seen: Replication, still: Sample, now_mono: float, timeout_s: float | None) -> int:
-    """The position before which all writes lie.
+    """The log position that a standby must reach to have all writes.
 
-    An idle PostgreSQL notes a few records of its own at the start of a segment, and never archives that. Any write would have
-    ended the segment after `archive_timeout`. So a tail that has stood for longer holds none.
+    An idle PostgreSQL adds a few internal records at the start of a segment, and never archives them. Any real write would have
+    closed the segment after `archive_timeout`, so a tail that stays unchanged for longer contains no writes.
     """
     tail = still.position % SEGMENT_UNIT
     is_old = timeout_s is not None and now_mono - still.mono > timeout_s + SWITCH_LATE_S
@@ -154,7 +164,9 @@ def _without_quiet_tail(seen: Replication, still: Sample, now_mono: float, timeo
 
 
 def _safe_beside(member: MemberState, writer: MemberState) -> MemberState:
-    """A new writer may have taken writes while its predecessor still did. The samples of that one say nothing of them."""
+    """Limits a member's recovery point to when the new writer was last seen as a standby. Both writers may have accepted writes
+    after that, and the old writer's samples do not cover the new one's.
+    """
     if member.safe is None or writer.quiet_mono is None:
         return replace(member, safe=None)
     return replace(member, safe=replace(member.safe, mono=min(member.safe.mono, writer.quiet_mono)))
@@ -188,12 +200,12 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
 
 
 def _passes_on(source: MemberState) -> bool:
-    """Whether a copy of this member gets the writer's log through it."""
+    """Whether this member relays the writer's log to the standbys that replicate from it."""
     return source.follows and source.look.role is MemberRole.COPY
 
 
 def _needed(samples: tuple[Sample, ...], members: tuple[MemberState, ...]) -> tuple[Sample, ...]:
-    """Without those that every copy has passed."""
+    """Drops the samples that every standby has passed, and thins out the rest above `SAMPLES_MAX`."""
     copies = [one for one in members if one.look.role is not MemberRole.WRITER]
     oldest = min((one.safe.mono if one.safe else float("-inf") for one in copies), default=float("-inf"))
     kept = tuple(one for one in samples if one.mono >= oldest) or samples[-1:]
@@ -202,7 +214,9 @@ def _needed(samples: tuple[Sample, ...], members: tuple[MemberState, ...]) -> tu
 
 
 def state_of(database: Database, seen: Replication, record: WriterRecord, now: Now) -> DatabaseState:
-    """Members that have left the policy count for nothing."""
+    """Combines the observed replication and the journal's record into the database's state. Ignores members that are no longer in
+    the policy.
+    """
     record = replace(record, deposed=tuple(one for one in record.deposed if one.cluster in database.clusters))
     if _switchover_not_begun(database, seen, record, now):
         assert record.writer is not None
@@ -212,9 +226,10 @@ def state_of(database: Database, seen: Replication, record: WriterRecord, now: N
 
 
 def _switchover_not_begun(database: Database, seen: Replication, record: WriterRecord, now: Now) -> bool:
-    """Aurora demotes and promotes in one call. Until its target shows that call, the writer is the one that the target follows.
+    """Whether a pending Aurora switchover has not yet reached its target.
 
-    Otherwise a switchover that a dying region never took would keep a failover out for good.
+    Aurora demotes and promotes in one call. Until the target shows that call, the target's replication source is still the
+    writer. Otherwise a switchover that a failing region never accepted would block failovers forever.
     """
     if (
         database.driver is not Driver.AURORA_GLOBAL
@@ -231,7 +246,7 @@ def _switchover_not_begun(database: Database, seen: Replication, record: WriterR
 
 
 def _writer(database: Database, seen: Replication, record: WriterRecord, now: Now) -> ClusterName | None:
-    """The present answers come first, then the later one of the journal and the last sample."""
+    """The writer's cluster. Current answers take precedence, then the journal or the last sample, whichever is newer."""
     if database.driver is Driver.MANUAL:
         return record.writer or database.clusters[0]
     members = [one for one in seen.members if record.deposal(one.cluster) is None]

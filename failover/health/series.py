@@ -21,15 +21,15 @@ LOCAL_BRIDGE = 3
 
 
 class Series(Struct, frozen=True):
-    """All times are the controller's monotonic seconds at which a probe ended.
+    """The probe history of one vantage for one signal. Times are the controller's monotonic seconds at which a probe ended.
 
-    `boot_id`, `sequence`: of the newest observation taken in. `definition`: hash of the probe that it comes from.
-    `heard_mono`: newest of any outcome, `measured_mono`: newest that counts (`latest`); `failures`, `successes`:
-    consecutive. `first_failure`, `down_since`: first and `fall`-th failure of the present streak. `last_success`: newest
-    ever; `broken_at`: first failure after it. `up`: `rise` successes came and not `fall` failures since; `up_ended`:
-    when it last ceased to be so. `seen`, `counted`: observations, and those that count, since warm-up `warm_up_id` began.
-    `began`: the first sample that counts since a gap; `bad`: those within the objective's window that missed it.
-    `failing`: for how much of the last ten minutes a cluster's data plane failed, within the present warm-up; None if it did not.
+    `boot_id`, `sequence`: of the newest observation. `definition`: the probe's hash. `heard_mono`: the newest probe.
+    `measured_mono`: the newest probe that counts (`latest`). `failures`, `successes`: consecutive. `first_failure`,
+    `down_since`: first and `fall`-th failure of the current streak. `broken_at`: first failure after `last_success`. `up`:
+    there were `rise` successes, and no `fall` failures since. `up_ended`: when `up` last ended. `seen`, `counted`: all and
+    counted observations since warm-up `warm_up_id` began. `began`: first counted probe after a gap. `bad`: probes in the
+    objective's window that missed the objective. `failing`: a cluster's data-plane failures of the last ten minutes, since that
+    warm-up began, or None.
     """
 
     boot_id: str
@@ -72,7 +72,7 @@ class Series(Struct, frozen=True):
         return Vote.UP if now_mono <= self.up_until(timing) else Vote.UNKNOWN
 
     def up_until(self, timing: Timing) -> float:
-        """Until when it votes up without further probes; -inf if it does not vote up."""
+        """Until when the vantage votes up without further probes; -inf if it does not vote up."""
         if not self.up or self.last_success is None:
             return NEVER
         return self.last_success + timing.evidence_max_age_s

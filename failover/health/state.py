@@ -47,7 +47,7 @@ class History:
     escalations: int = 0
     last_hold: float | None = None
     healthy: tuple[float, float] | None = None
-    """From when until when it was HEALTHY, before a time without a verdict in which no probe has failed."""
+    """Start and end of the subject's last HEALTHY period. Kept during a gap without a verdict, as long as no probe fails."""
     acknowledged: bool = False
     """Whether a person has ended the last hold-down with `ack`. Only a new failure starts another."""
 
@@ -74,7 +74,7 @@ class SubjectLayout:
 
 
 class Judged(Struct, frozen=True):
-    """A cached verdict and the vote counts behind it. It stands until `valid_until`, unless new observations arrive."""
+    """A cached verdict and its vote counts. Valid until `valid_until`, unless new observations arrive."""
 
     verdict: Verdict
     data: Tally

@@ -1,15 +1,14 @@
-"""Kubernetes: the only package that talks to API servers. Reads inventory, scales workloads, raises fences, checks
-rights.
+"""The only package that talks to Kubernetes API servers. Reads inventory, scales workloads, raises fences and checks permissions.
 
-Lives here: requests through aiohttp, with raw JSON translated into our values and errors. May not live here:
-what to scale (planner), and whether it is allowed (execution).
+Requests use aiohttp, and raw JSON is translated into failover's values and errors. The planner decides what to scale, and
+execution decides whether that is allowed.
 
-Everything that asks an API server takes the same way there, as kubectl would: `KubeCluster.connection`. A probe, say:
+Every request goes through `KubeCluster.connection`, which connects as kubectl would. For example, a probe:
 
     answer = await cluster.connection.request("GET", "/readyz", timeout_s=3, fresh=True)
 
-`answer.status` is whatever came back. LocalFault means that we are at fault (credentials, certificates, proxy), so it says
-nothing about the cluster; TimeoutError, OSError and aiohttp.ClientError mean that the server did not answer.
+`answer.status` may be any HTTP status. LocalFault means a problem on the caller's side (credentials, certificates, proxy) and
+says nothing about the cluster. TimeoutError, OSError and aiohttp.ClientError mean that the server did not answer.
 """
 
 from failover.kube.connect import AccessWarning, access_warnings, open_clusters

@@ -1,7 +1,7 @@
-"""Finds the fields of a live object that exclude the alternative which its manifest chooses.
+"""Finds fields of a live object that are mutually exclusive with fields of its manifest, so that they can be removed.
 
-Server-side apply removes only fields that the applier owns. A default of the server has no owner: `rollingUpdate` would stay beside
-`type: Recreate`, and the server would refuse the two together.
+Server-side apply removes only fields that the applier owns, and server defaults have no owner. For example, `rollingUpdate`
+would remain next to `type: Recreate`, and the server would refuse the combination.
 """
 
 from collections.abc import Iterator, Mapping
@@ -16,13 +16,13 @@ _ONE_OF = {
     "env": frozenset({"value", "valueFrom"}),
     "valueFrom": frozenset({"fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"}),
 }
-"""Fields that hold exactly one of these. A volume holds one source beside its name."""
+"""For each field, the keys of which it may hold exactly one. Likewise, a volume holds one source in addition to its name."""
 _WITHOUT_ROLLING = (("strategy", "Recreate"), ("updateStrategy", "OnDelete"))
 _LOCAL = ("seccompProfile", "appArmorProfile")
 
 
 def excluded_fields(live: Mapping[str, Any], sent: Mapping[str, Any]) -> list[FieldPath]:
-    """The fields that have to go for the server to take the manifest."""
+    """The live fields that must be removed before the server accepts the manifest."""
     if sent.get("apiVersion") not in _WITH_PODS:
         return []
     found = _excluded(live.get("spec"), sent.get("spec"), "spec", ("f:spec",))

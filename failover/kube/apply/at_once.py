@@ -12,7 +12,7 @@ AT_ONCE = 8
 
 
 async def at_once(items: Sequence[T], work: Callable[[T], Awaitable[R]]) -> list[R]:
-    """The results in order, from a few workers. The first error ends all of them."""
+    """Runs `work` on each item, `AT_ONCE` at a time, and returns the results in order. The first error cancels the rest."""
     found: dict[int, R] = {}
     waiting = iter(enumerate(items))
 

@@ -1,4 +1,4 @@
-"""Builds what an apply sends, and reads what an API server answers."""
+"""Builds the request bodies for server-side apply, and parses the objects that the API server returns."""
 
 import base64
 import json
@@ -25,8 +25,8 @@ _STRATEGIES = ("strategy", "updateStrategy")
 
 
 def body_to_try(body: str, application: str, digest: str, state: ObjectState) -> dict[str, Any]:
-    """What a dry run sends. It fails unless the object still is as `state` says. It names no epoch, which the fence allows to
-    dry runs alone.
+    """The body for a dry run, which fails unless the object still matches `state`. The body has no epoch, which the fence allows
+    only in dry runs.
     """
     item = _marked(body, application, {DIGEST_ANNOTATION: digest})
     if state.exists:
@@ -36,7 +36,7 @@ def body_to_try(body: str, application: str, digest: str, state: ObjectState) ->
 
 
 def body_to_apply(body: str, change: ObjectChange, epoch: Epoch) -> dict[str, Any]:
-    """What an apply sends. It fails unless the object still is what `change` says."""
+    """The body for an apply, which fails unless the object still has the UID and resourceVersion in `change`."""
     marks = {DIGEST_ANNOTATION: change.digest, EPOCH_ANNOTATION: str(int(epoch))}
     item = _marked(body, change.application, marks)
     _set_replicas(item, change.object, change.replicas, creates=not change.uid)
@@ -49,7 +49,7 @@ def body_to_apply(body: str, change: ObjectChange, epoch: Epoch) -> dict[str, An
 
 @lru_cache(maxsize=256)
 def _parsed(body: str) -> dict[str, Any]:
-    """The same body goes to many clusters. Callers must not change the result."""
+    """Parses and normalizes a body. Cached because the same body goes to many clusters: callers must not change the result."""
     found: dict[str, Any] = json.loads(body)
     if (found.get("apiVersion"), found.get("kind")) == ("v1", "Secret"):
         return _as_data(found)
@@ -65,7 +65,7 @@ def _parsed(body: str) -> dict[str, Any]:
 
 
 def _with_labels_of_pods(job: dict[str, Any]) -> dict[str, Any]:
-    """A server gives a Job without labels those of its pods. Our own label would keep it from that."""
+    """Gives a Job without labels those of its pods. The server normally does this, but failover's own label would prevent it."""
     try:
         labels = job["metadata"].get("labels") or {**job["spec"]["template"]["metadata"]["labels"]}
     except (KeyError, TypeError):
@@ -74,7 +74,9 @@ def _with_labels_of_pods(job: dict[str, Any]) -> dict[str, Any]:
 
 
 def _as_data(secret: dict[str, Any]) -> dict[str, Any]:
-    """A server moves `stringData` into `data` and records no owner there, so a key that leaves the manifest would stay."""
+    """Moves a Secret's `stringData` into `data`. The server would do so without recording an owner, and a key removed from the
+    manifest would then remain.
+    """
     texts, data = secret.get("stringData") or {}, secret.get("data") or {}
     if not (isinstance(texts, dict) and isinstance(data, dict)) or not all(
         isinstance(value, str | None) for value in texts.values()
@@ -127,7 +129,7 @@ def _with_held_limits(sent: dict[str, Any], live: Mapping[str, Any], held_minimu
 
 
 def is_unclaimed_account(live: Mapping[str, Any]) -> bool:
-    """Whether an account `default` is as Kubernetes made it: no application and no person has configured it."""
+    """Whether a `default` ServiceAccount is still as Kubernetes created it: no application or person has configured it."""
     by_people = any(entry["manager"].startswith(("kubectl", "helm")) for entry in entries_of(live))
     return not by_people and APPLICATION_LABEL not in (live["metadata"].get("labels") or {})
 
@@ -141,7 +143,9 @@ def _marked(body: str, application: str, annotations: dict[str, str]) -> dict[st
 
 
 def _set_replicas(item: dict[str, Any], ref: ObjectRef, replicas: int | None, *, creates: bool) -> None:
-    """A workload begins with 0 replicas: scale steps give it others. Without the field, one would start."""
+    """Sets the replica field. A new workload gets 0 replicas, and scale steps add more later. Without the field, one replica would
+    start.
+    """
     if (workload := ref.workload) is not None:
         field = workload.api.field
         spec = {key: value for key, value in (item.get("spec") or {}).items() if key != field}
@@ -153,9 +157,7 @@ def _set_replicas(item: dict[str, Any], ref: ObjectRef, replicas: int | None, *,
 
 
 def read_state(ref: ObjectRef, item: dict[str, Any]) -> ObjectState:
-    """The object as an API server gives it, whole or its metadata alone. Raises KeyError, TypeError, ValueError,
-    AttributeError.
-    """
+    """Parses an object from the API server, whole or metadata only. Raises KeyError, TypeError, ValueError, AttributeError."""
     metadata = item["metadata"]
     notes = metadata.get("annotations") or {}
     scaled = (ref.workload is not None or ref.template_only) and "spec" in item

@@ -1,4 +1,6 @@
-"""Checks the rights to create and change objects, for a deploy and for `validate --live`, and the fence that judges these changes."""
+"""Checks, for a deploy and for `validate --live`, that the controller has the permissions (`rights`) to apply objects, and that
+the fence covers those changes.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -29,7 +31,7 @@ from failover.model.rbac import Right, delegations
 async def check_object_rights(
     transport: Transport, name: ClusterName, manifests: Sequence[Manifest], *, fence: bool
 ) -> list[RightProblem]:
-    """Every missing right, and a fence that does not judge objects. Changes nothing. Raises TargetError."""
+    """Reports every missing permission, or a fence that does not cover objects. Changes nothing. Raises TargetError."""
     options = "--fence --cluster" if fence else "--cluster"
     remedy = f"apply `failover rbac {options} {name}` there"
     lacking = await lacking_to_apply(transport, manifests)
@@ -44,7 +46,7 @@ async def check_object_rights(
 
 
 async def lacking_to_apply(transport: Transport, manifests: Sequence[Manifest]) -> list[Right]:
-    """The rights that we lack for applying these objects. Raises TargetError."""
+    """The permissions that are missing to apply these objects. Raises TargetError."""
     access, plurals = GrantedPermissions(transport), await served_plurals(KindDiscovery(transport), manifests)
     found = await access.lacking(_needed(manifests, plurals))
     for delegation in delegations(manifests):
@@ -68,7 +70,9 @@ async def served_plurals(discovery: KindDiscovery, manifests: Iterable[Manifest]
 
 
 def _needed(manifests: Sequence[Manifest], plurals: Plurals) -> Iterator[Right]:
-    """The rights on the objects themselves. A deploy lists a kind of which there are many, scales workloads, and replaces Jobs."""
+    """The permissions needed on the objects themselves. A deploy also lists kinds with many objects, scales workloads and replaces
+    Jobs.
+    """
     objects = with_resources(manifests, plurals)
     counts = Counter((resource, item.ref.namespace) for resource, item in objects if not item.secret)
     for ((group, plural), namespace), count in counts.items():
@@ -87,9 +91,9 @@ def _needed(manifests: Sequence[Manifest], plurals: Plurals) -> Iterator[Right]:
 
 
 async def objects_fenced(transport: Transport) -> bool | None:
-    """Whether the admission policy judges objects that we apply; None if that cannot be told.
+    """Whether the fence's admission policy covers the objects that failover applies; None if unknown.
 
-    The dry run of an apply names no valid epoch. Only the policy objects to that.
+    Sends a dry-run apply with an invalid epoch, which only that policy rejects.
     """
     item = {
         "apiVersion": "v1",
