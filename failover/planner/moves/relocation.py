@@ -1,4 +1,7 @@
-"""Plans one application's part of an evacuation, a steering or a drain, or says why it is left out."""
+"""Plans one application's part of an evacuation, steering or drain, or explains why the application is left out.
+
+The `sources` are the clusters that the application leaves.
+"""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
@@ -105,7 +108,7 @@ def plan_relocation(
 
 
 def _moving(fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None) -> tuple[Move, ...]:
-    """Without the single writers that stay, and the workloads that are bound to them."""
+    """Returns `moves` without the single writers that stay and the workloads bound to them."""
     if writers is None and fleet.request.keep_running:
         return tuple(move for move in moves if not move.single)
     if writers is None or not (fleet.unplanned or writers.code == STARTS_EMPTY):
@@ -123,7 +126,9 @@ def _moving(fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None) 
 def _as_served(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
 ) -> tuple[tuple[Move, ...], LeastReplicas]:
-    """The moves with only the replicas that clients reach once the names have changed, and the clusters that get too few."""
+    """Returns the moves, counting only replicas that clients reach after the DNS changes, and the clusters left with too few
+    replicas.
+    """
     if not traffic.changes or traffic.held_back:
         return moves, {}
     clients = clients_in(fleet, application)
@@ -208,7 +213,7 @@ def _is_settled(moves: tuple[Move, ...], traffic: Traffic) -> bool:
 def _single_writer_refusal(
     fleet: FleetView, application: Application, moves: tuple[Move, ...]
 ) -> Refusal | None:
-    """Automation never moves a single writer; a person drains it, or names the rule."""
+    """Refuses to move a single writer, unless a person drains it or overrides the rule."""
     singles = [move for move in moves if move.single and (move.loss.replicas or move.loss.unknown)]
     request = fleet.request
     if not singles:
@@ -261,7 +266,7 @@ def _bound_to_running_writer(
 def _writer_behind_probe(
     fleet: FleetView, application: Application, singles: Iterable[Move]
 ) -> Refusal | None:
-    """A single writer stops before it moves, and no drain stops the pods that answer a cluster's own probe."""
+    """Refuses to move a single writer that answers its cluster's probe: the move would stop pods that a drain must keep."""
     for move in singles:
         for source in running_sources(fleet, move):
             if (source, move.workload.ref) in fleet.behind_probe:
@@ -309,7 +314,7 @@ def _shortage_refusal(
 
 
 def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Move, ...]) -> Refusal | None:
-    """Unknown demand is not zero demand."""
+    """Refuses a planned move, or a move with `onShortage: hold`, if a workload's demand is unknown."""
     holds = not fleet.unplanned or application.on_shortage is OnShortage.HOLD
     unseen = [move for move in moves if move.loss.unknown and not move.loss.demand]
     if unseen and holds:
@@ -329,7 +334,7 @@ def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Mov
 def _stranded(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
 ) -> Refusal | None:
-    """No cluster takes any replica of a workload."""
+    """Refuses the move if no cluster can take any replica of some workload."""
     stranded = [move for move in moves if move.loss.replicas and not move.capacity and _is_known(fleet, move)]
     if stranded:
         return Refusal(

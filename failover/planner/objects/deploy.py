@@ -1,7 +1,7 @@
-"""Plans a deploy: every cluster of an application gets its objects, and the replicas of its workloads are divided among them.
+"""Plans a deploy: applies an application's objects to each of its clusters, and divides the replicas among the clusters.
 
-It adds before it takes away (I10), and moves replicas between clusters only where their number changed. A cluster that
-cannot be asked delays no other: it is owed its objects.
+A deploy adds replicas before removing any (I10), and moves replicas between clusters only if their count changed. An
+unreachable cluster delays no other cluster: its objects stay pending (`owed`).
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -58,7 +58,9 @@ WorkByCluster = Mapping[ClusterName, Sequence[ObjectWork]]
 def plan_deploy(
     fleet: FleetView, applications: Sequence[Application], free: FreeCapacity, targets: Eligibility
 ) -> list[ApplicationSteps]:
-    """One part for each application. New replicas of all of them are placed together, because they share the room."""
+    """Returns one plan part per application. All new replicas are placed together, because the applications share the free
+    capacity.
+    """
     releases = {release.application: release for release in fleet.snapshot.releases}
     refused = {one.name: refusal for one in applications if (refusal := _refusal(fleet, one, releases))}
     known = {one.name: (one, releases[one.name]) for one in applications if one.name not in refused}
@@ -174,7 +176,9 @@ def _names(
     reached: Sequence[ClusterName],
     rows: Sequence[ObjectRow],
 ) -> Ramp:
-    """A person's deploy publishes the clusters that serve afterwards, and takes out those that it empties or that have left a name."""
+    """Plans the DNS changes of a manual deploy: adds the clusters that will serve, and removes those emptied or no longer listed
+    for a DNS name.
+    """
     if not fleet.request.by_person or not application.dns or not reached:
         return Ramp()
     after = {
@@ -206,8 +210,10 @@ def _steps(
     holds: Holds,
     names: Ramp,
 ) -> tuple[tuple[Step, ...], list[str]]:
-    """All steps of an application, and sentences about their order. Replicas are added once their objects stand, and taken away
-    once every wave has served. The deploy ends when the last clusters have rolled the version out.
+    """Returns an application's deploy steps, and notes on their order.
+
+    Replicas are added once their objects exist, and removed once every wave has served. The deploy ends when the last clusters
+    have rolled out the version.
     """
     served = {
         name: wait_until_served(fleet, release, name, items)
@@ -294,14 +300,14 @@ def _of_replacements(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[st
 
 
 def _keep_their_pods(steps: Iterable[Step]) -> list[str]:
-    """A ReplicaSet replaces no pod by itself, so its new version is not tried."""
+    """Warns about changed ReplicaSets: a ReplicaSet does not replace its pods, so the new version goes untested."""
     changed = (one for one in steps if isinstance(one, ObjectStep) and one.action is ObjectAction.APPLY)
     kept = sorted({str(step.object) for step in changed if step.uid and step.object.kind == "ReplicaSet"})
     return [f"{some(kept)}: its pods stay as they are; delete them to start new ones"] if kept else []
 
 
 def _readings(fleet: FleetView, release: Release) -> dict[ClusterName, ClusterObjects]:
-    """The objects of each cluster of the release; without any where the cluster cannot be asked."""
+    """Returns the objects read from each cluster of the release. An unreachable cluster has no object states."""
     seen = {one.cluster: one for one in fleet.snapshot.objects}
     found = {
         name: seen.get(name, ClusterObjects(cluster=name, taken_mono=None))

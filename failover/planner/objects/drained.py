@@ -7,7 +7,10 @@ from failover.planner.fleet_view import FleetView
 
 
 def drained_without(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    """A deploy keeps them empty, unless the application has no other cluster. A drain of some applications does not count."""
+    """Returns those drained clusters, which a deploy keeps empty unless the application has no other cluster.
+
+    A drain of only some applications does not count.
+    """
 
     def runs(one: Application, cluster: ClusterName) -> bool:
         states = (fleet.state(cluster, ref) for ref in one.workloads_at(cluster))

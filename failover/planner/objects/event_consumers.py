@@ -69,9 +69,9 @@ def consumer_moves(fleet: FleetView, application: Application, part: Application
 def _active_and_busy(
     fleet: FleetView, application: Application, release: Release, part: ApplicationPlan
 ) -> tuple[set[ClusterName], set[ClusterName]]:
-    """The clusters that serve afterwards, and those in which a pause would stop replicas that the plan leaves running.
+    """Returns the clusters that serve after the plan, and those where a pause would stop replicas that the plan leaves running.
 
-    A cluster without replicas is no standby if its placement group serves, unless a writer binds the application elsewhere.
+    An empty cluster counts as serving if its placement group serves, unless a writer binds the application elsewhere.
     """
     states = (
         (one.ref, fleet.state(rule.cluster, one.ref))
@@ -95,7 +95,9 @@ def _active_and_busy(
 def with_consumer_move(
     part: ApplicationSteps, move: ConsumerMove, steady: tuple[StepId, ...]
 ) -> ApplicationSteps:
-    """Resumes come early, and no other step waits for them. Pauses follow once the clients have left."""
+    """Adds the resume and pause steps to `part`. Resumes come early and delay none of its steps. Pauses follow once clients have
+    left.
+    """
 
     def step(cluster: ClusterName, word: str, needs: Sequence[StepId]) -> CronJobStep:
         return CronJobStep(

@@ -1,4 +1,7 @@
-"""Decides for each object of a removal in one cluster whether it is deleted, let go of, passed to another application, or stays."""
+"""Decides what a delete, prune or handover does with each object in one cluster.
+
+An object's `Fate` is to be deleted, released from management, passed to another application (its `heir`), or kept.
+"""
 
 from collections.abc import Collection
 from dataclasses import dataclass, replace
@@ -23,7 +26,9 @@ KEPT_BY_CHART = "it has the annotation `helm.sh/resource-policy: keep`"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fate:
-    """`action`: None for an object that stays, and stays ours. `data`: data are lost if it is deleted."""
+    """The decision for one object. `action` is None if the object stays managed by failover. `data`: deleting the object loses
+    data.
+    """
 
     owned: OwnedObject
     state: ObjectState
@@ -51,7 +56,7 @@ class Fate:
 def fates_of(
     reading: ClusterObjects, applications: Collection[ApplicationName], kind: RunKind, *, with_data: bool
 ) -> list[Fate]:
-    """The fates of these applications' objects. An object that stays may keep its owner, its definition and its namespace."""
+    """Returns the decision for each object of these applications. Keeping an object may also keep its owner, CRD and namespace."""
     states = {state.ref: state for state in reading.states}
     fates = [
         _by_itself(reading, row, states.get(row.ref) or ObjectState(ref=row.ref, exists=False), kind)
@@ -105,7 +110,7 @@ def _with_claim(fate: Fate, claims: dict[str, Occupant]) -> Fate:
 
 
 def _proven(reading: ClusterObjects, fate: Fate, going: set[str], *, with_data: bool) -> Fate:
-    """Keeps a namespace or a definition unless everything in it goes too. One that is being deleted cannot be kept."""
+    """Keeps a namespace or CRD unless all its contents are deleted too, or its deletion has already begun."""
     ref = fate.owned.ref
     if fate.action is not ObjectAction.DELETE or not outlasts_others(ref) or fate.is_gone:
         return fate

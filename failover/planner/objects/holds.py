@@ -1,4 +1,4 @@
-"""Decides which clusters do not get a version. A cluster gets it whole or not at all."""
+"""Decides which clusters a deploy skips ("holds back"), and why. A cluster gets all objects of a version or none."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -40,14 +40,16 @@ def is_named(ref: ObjectRef, names: Sequence[str]) -> bool:
 
 
 def may_replace(fleet: FleetView, item: WantedObject, state: ObjectState) -> bool:
-    """Whether a person has asked to delete and create this object, which needs that and loses nothing by it."""
+    """Whether the object may be deleted and recreated: `--replace` names it, an immutable field changes, and no data or webhook is
+    lost.
+    """
     ref = item.ref
     data = holds_data(ref) or outlasts_others(ref) or ref.kind == "PersistentVolume" or state.deletes_claims
     return bool(state.immutable) and is_named(ref, fleet.request.replace) and not (data or item.traits.serves)
 
 
 def with_servers_down(fleet: FleetView, release: Release, reading: ClusterObjects) -> ClusterObjects:
-    """The reading, in which objects are untried instead of refused while the application's own webhook has no pod to answer.
+    """Marks objects as untried instead of refused while the application's own webhook has no pod to answer.
 
     Otherwise no deploy could start or repair that webhook.
     """
@@ -76,7 +78,7 @@ def held_back(
     release: Release,
     readings: Mapping[ClusterName, ClusterObjects],
 ) -> Holds:
-    """Why each cluster does not get the version: for a cause of its own, or because one before it in the rollout has one."""
+    """Returns why each held cluster is skipped: an obstacle in that cluster, or in an earlier cluster of the rollout."""
     readable = {name: reading for name, reading in readings.items() if reading.taken_mono is not None}
     causes = {
         name: found
@@ -135,7 +137,9 @@ def _is_upgraded(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> bool:
 
 
 def obstacles_in(fleet: FleetView, release: Release, reading: ClusterObjects) -> Iterator[Refusal]:
-    """The objects that hold a version back in one cluster. Automation restores a version: an object that has got it already holds nothing back."""
+    """Yields a refusal for each object that blocks the version in one cluster. For automation, objects already at that version
+    block nothing.
+    """
     wanted, states = release.clusters[reading.cluster], {state.ref: state for state in reading.states}
     digests = {row.ref: row.digest for row in reading.owned}
     for row, item in zip(rows_of(release.application, wanted, reading), wanted, strict=False):
@@ -174,7 +178,7 @@ def _of_object(fleet: FleetView, row: ObjectRow, item: WantedObject, state: Obje
 def _of_servers(
     fleet: FleetView, application: Application, release: Release, cluster: ClusterName
 ) -> Iterator[Refusal]:
-    """A registration without a running server fails or slows down requests in the whole cluster."""
+    """Yields a refusal for each webhook that would have no running server, which would fail or slow requests in the whole cluster."""
     for item in servers_of(release.clusters[cluster]):
         workload = next((one for one in application.workloads if one.ref == item.ref.workload), None)
         if workload is None:

@@ -46,7 +46,9 @@ def once_jobs(
     readings: Mapping[ClusterName, ClusterObjects],
     first: ClusterName | None,
 ) -> OnceJobs:
-    """Each Job stays with the cluster that was given this version of it. Otherwise a person's deploy runs it in the `first`."""
+    """Assigns each once-per-fleet Job to the cluster that already got this version of the Job, or else to `first`. For manual
+    deploys only.
+    """
     wanted = [
         item for items in release.clusters.values() for item in items if item.traits.job is JobScope.ONCE
     ]
@@ -117,8 +119,9 @@ def without_writer(wanted: Sequence[WantedObject], reading: ClusterObjects) -> t
 
 
 def is_due(item: WantedObject, *, installed: bool, upgrades: bool) -> bool:
-    """Whether this deploy is an occasion for the object. `installed`: it was applied there before. `upgrades`: the deploy
-    changes other objects that the cluster has.
+    """Whether this deploy applies the object, which may be a hook for only installs or only upgrades.
+
+    `installed`: the object was applied in the cluster before. `upgrades`: the deploy changes other existing objects there.
     """
     hook = item.traits.hook
     if hook is None or (hook.install and hook.upgrade):
@@ -134,7 +137,7 @@ def job_work(
     state: ObjectState,
     owned: OwnedObject | None,
 ) -> ObjectWork | None:
-    """The steps for a Job that is ours or missing; None if it has done its work. Automation starts only missing ones."""
+    """Returns the steps for a managed or missing Job, or None if the Job is done. Automation starts only missing Jobs."""
     running = state.exists and state.readiness is not None and state.readiness.progress is Progress.PENDING
     once, wait = item.traits.job is JobScope.ONCE, wait_step(application, row.cluster, item.ref)
     if row.standing is ObjectStanding.SAME:

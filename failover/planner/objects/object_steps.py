@@ -1,4 +1,4 @@
-"""Orders the changes of objects in one cluster: a step begins after everything that its object may need."""
+"""Orders the changes to Kubernetes objects in one cluster, so that each object is applied after everything it may depend on."""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -21,7 +21,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.steps import DryRunStep, ObjectStep, Phase, WaitObjectStep, WaitReadyStep
 
 LANES = 32
-"""Objects of one stage are changed side by side in so many lanes. So a step names few others, however many come before it."""
+"""The number of parallel chains in which one stage's objects are changed. This bounds each step's list of dependencies."""
 DEFINITIONS = STAGES.index(("CustomResourceDefinition",))
 GOVERNING = STAGES.index(GOVERNING_KINDS)
 """The last stage that comes before Helm's hooks."""
@@ -71,8 +71,10 @@ def wait_step(application: ApplicationName, cluster: ClusterName, ref: ObjectRef
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectWork:
-    """The steps for one object in one cluster, before they are ordered. `replaces`: the UID of an object that goes first.
-    `wait`: for a Job that is not changed, or for the one that is replaced. `untried`: its dry run depends on an earlier step.
+    """The unordered steps for one object in one cluster. `replaces`: the UID of an object to delete first.
+
+    `wait`: waits for an unchanged Job, or for the Job being replaced. `untried`: the object's dry run depends on an earlier
+    step.
     """
 
     wanted: WantedObject
@@ -189,7 +191,7 @@ def in_order(
 
 @dataclass(slots=True, kw_only=True)
 class _Order:
-    """An order in the making. `left`: the work that has no place yet. `needs`: the steps that the next one follows."""
+    """Builds the list of steps. `left`: the work not yet added. `needs`: the steps that the next step depends on."""
 
     left: list[ObjectWork]
     hooks: Sequence[ObjectWork]
@@ -256,7 +258,7 @@ class _Order:
 
 
 def leads(work: Iterable[ObjectWork]) -> bool:
-    """Whether it has a hook that runs once in the fleet, such as a migration, and comes before the objects of all clusters."""
+    """Whether `work` has a once-per-fleet hook, such as a migration, that must precede the objects of all clusters."""
     return any(
         one.wanted.traits.job is JobScope.ONCE and (hook := one.wanted.traits.hook) and hook.before
         for one in work
@@ -268,7 +270,9 @@ def _role(work: ObjectWork) -> WebhookRole | None:
 
 
 def _moves_clients(work: ObjectWork) -> bool:
-    """Whether it changes a Service. That follows a replaced workload: if the old one cannot go, its pods keep their clients."""
+    """Whether `work` changes a Service. Services change after a replaced workload, so the old pods keep their clients if the
+    deletion fails.
+    """
     return (
         work.wanted.ref.kind == "Service"
         and work.change is not None

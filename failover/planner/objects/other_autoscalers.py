@@ -22,7 +22,10 @@ def kept_by_autoscalers(
     divisions: Sequence[Division],
     readings: Mapping[ClusterName, ClusterObjects],
 ) -> tuple[list[Division], list[Refusal]]:
-    """The divisions without such removals, and the reasons. One of ours that has left the manifests makes the deploy partial."""
+    """Returns the divisions without scale-downs that an autoscaler would undo, and the reasons.
+
+    A managed autoscaler that was removed from the manifests makes the deploy `partial`.
+    """
     found, refusals = [], []
     for item in divisions:
         ref = item.workload.ref

@@ -1,4 +1,4 @@
-"""Keeps a version out of the clusters without replicas until its Rollouts are promoted.
+"""Withholds a new version from clusters with 0 replicas until the version's Argo Rollouts are promoted elsewhere.
 
 A Rollout at 0 replicas passes timed pauses by itself, and never learns of an abort in another cluster.
 """
@@ -13,7 +13,7 @@ from failover.model.text import some
 from failover.planner.fleet_view import FleetView
 
 UNPROMOTED = "unpromoted"
-"""The code of such a hold. It leaves the deploy complete."""
+"""The refusal code of a cluster that awaits promotion. The deploy still counts as complete."""
 
 
 def _with_steps(release: Release) -> Iterator[tuple[WorkloadRef, set[ObjectRef | None]]]:

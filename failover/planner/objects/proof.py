@@ -1,4 +1,7 @@
-"""Decides from a listing whether a deletion would take objects of others, or data, with it. Owners count by UID, never by name."""
+"""Checks, from a listing of a cluster's objects, whether a deletion would cascade to other people's objects or to data.
+
+Owner references are matched by UID, never by name.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
@@ -30,7 +33,7 @@ def orphans(listing: Listing) -> list[Occupant]:
 
 
 def strangers(listing: Listing, going: Collection[str], *, with_data: bool) -> list[Occupant]:
-    """The objects that keep their namespace or definition. `going`: the UIDs of our objects that are deleted."""
+    """Returns the objects that prevent deleting their namespace or CRD. `going`: the UIDs of the managed objects to be deleted."""
     leaving = dependents(listing, {*going, *listing.gone})
     return [
         one
@@ -40,7 +43,7 @@ def strangers(listing: Listing, going: Collection[str], *, with_data: bool) -> l
 
 
 def why_it_stays(listing: Listing, going: Collection[str], *, with_data: bool) -> str:
-    """Why a namespace or a definition may not be deleted; "" if everything in it goes anyway."""
+    """Returns why a namespace or CRD must not be deleted, or "" if all its contents are deleted anyway."""
     if found := strangers(listing, going, with_data=with_data):
         return f"it holds {some((str(one.ref) for one in found), 3)}"
     return f"its contents are unknown: {'; '.join(listing.unknown)}" if listing.unknown else ""
