@@ -1,4 +1,4 @@
-"""Gives `failover run` its first policy: from a folder, or from the store."""
+"""Loads the policy with which `failover run` starts, from a folder or from the store."""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -104,7 +104,7 @@ async def await_stored_policy(
 
 
 async def require_no_pushed_policy(store: Store, state: Path, log: Callable[[str], None]) -> None:
-    """A folder must not silently take the place of a pushed policy, with its revoked tokens. Raises Stop, StoreError."""
+    """Keep a folder from silently replacing a pushed policy and restoring revoked tokens. Raises Stop, StoreError."""
     if known := (await revisions_in(store))[1]:
         sentence = f"the store has a pushed policy (revision {known[-1].number}, by {known[-1].by})"
         if noted_confinement(state) is not None:
@@ -125,7 +125,7 @@ async def store_policy(
     number: int,
     revoked: Collection[str] = (),
 ) -> None:
-    """Stores a folder as this revision, while no controller acts. Raises PolicyError, StoreError, Conflict, UsageError."""
+    """Store a folder as revision `number` while there is no leader. Raises PolicyError, StoreError, Conflict, UsageError."""
     result, releases = load_rendered(folder, elsewhere=True), Releases()
     if result.manifest_problems:
         raise PolicyError(one for found in result.manifest_problems.values() for one in found)

@@ -130,7 +130,7 @@ def run_controller(
 
 
 def _way_back(state: Path, store: EtcdAddress | None) -> "Attachment | None":
-    """For a detached store; None if its etcd is not known. Raises StoreError."""
+    """Prepare to reattach a detached store. None if the etcd address is unknown. Raises StoreError."""
     from failover.store.etcd.attaching import Attachment
 
     if (address := store or noted_address(state)) is None:
@@ -210,12 +210,12 @@ class ControllerProcess:
             await self._listeners.close()
 
     async def _become_ready(self) -> None:
-        """An upgrade restarts the next controller once this one is ready, so it must be able to lead by then."""
+        """Report readiness once this controller is able to lead, because an upgrade then restarts the next."""
         await self._controller.loaded.wait()
         PROCESS.be_ready()
 
     def _causes(self, now: datetime) -> Iterator[Cause]:
-        """Those of the listeners, and the ends of the certificates for etcd."""
+        """Yield the listeners' problems and warnings about expiring etcd certificates."""
         around = self._around
         for one in (*self._listeners.causes(now), *_ending_certificates(around, now)):
             if one.code == "certificate" and around.installed:
@@ -259,7 +259,7 @@ class ControllerProcess:
 
 
 def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]:
-    """Of the member of etcd, of the CA, and of the controller's client certificate unless its listener serves the same."""
+    """Warn of expiring certificates: the etcd member's, the CA's, and the client's unless the listener serves it too."""
     store = around.store
     client = Path(store.certificate) if store and store.certificate else None
     served = around.certificate.absolute() if around.certificate else None

@@ -23,9 +23,10 @@ CLIENT_VARIABLES = ("FAILOVER_CONTROLLERS", "FAILOVER_TOKEN", "FAILOVER_CA", "FA
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Place:
-    """`remote`: the controllers that a command asks, instead of the state directory. `named`: `--policies` was given.
+    """Where a command finds its state and policy.
 
-    `take_over`: it may overrule a controller that does not answer.
+    `remote`: the controllers to use instead of the state directory. `named`: `--policies` was given. `take_over`: the command
+    may overrule a controller that does not answer.
     """
 
     state: Path
@@ -41,11 +42,11 @@ class Place:
 
     @property
     def is_pushed(self) -> bool:
-        """Whether the controller's policy is not this folder."""
+        """Whether the active policy comes from the store or a remote controller, rather than this folder."""
         return self.remote is not None or (self.state / CONFINEMENT_FILE).exists()
 
     def reader(self, *, patient: bool = False) -> "StoreReader":
-        """`patient`: a remote one waits for a new leader. Raises NoStore."""
+        """Open the store for reading. `patient`: a remote reader waits for a new leader. Raises NoStore."""
         if self.remote is None:
             return open_reader(self.state)
         from failover.cli.client.remote import remote_of

@@ -1,4 +1,4 @@
-"""Asks every controller of a fleet, not only the acting one: each has its own credentials, files and network."""
+"""Sends a check to the leader and all standby controllers, because each has its own credentials, files and network."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -18,12 +18,12 @@ from failover.status.of_controllers import name_of
 
 Row = dict[str, Any]
 NO_TARGET = "can be no target: "
-"""Marks a row about a cluster's verdict or room, and not about the access to it."""
+"""Marks a row about a cluster's verdict or free capacity, rather than about access to the cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerAnswers:
-    """`results`, `failures`: by the controller's name, the acting one first. `unasked`: controllers that no address reaches."""
+    """`results`, `failures`: by controller name, leader first. `unasked`: controllers that no address reaches."""
 
     results: dict[str, list[Row]]
     failures: dict[str, Stop]
@@ -37,7 +37,7 @@ class ControllerAnswers:
 def ask_all(
     context: ClientContext, route: api.Route[api.Q], request: api.Q, *, at_standby: api.Route[api.Q]
 ) -> ControllerAnswers:
-    """Asks all at the same time, each once. Raises Stop if none gives results."""
+    """Ask all controllers concurrently, once each. Raises Stop if none returns results."""
     remote = remote_of(context)
     known: list[ControllerRow] = (remote.call(api.STATUS, api.Nothing()) or {}).get("controllers", [])
     names = {one["holder"]: name_of(one) for one in known}
@@ -69,9 +69,10 @@ def ask_all(
 
 
 def live_problems(context: ClientContext) -> list[Row]:
-    """The rows of `validate --live`. One that not all controllers report has their names, as `controllers` and in its sentence.
+    """Return the rows of `validate --live`.
 
-    A controller that could not be asked is a problem, unless the status shows that it has passed its own checks. Raises Stop.
+    A row that only some controllers report names them, in `controllers` and in its sentence. An unreachable controller is a
+    problem, unless the status shows that it passed its own checks. Raises Stop.
     """
     answers = ask_all(context, api.CHECK_LIVE, api.Nothing(), at_standby=api.CHECK_LIVE)
     alike: dict[object, tuple[Row, list[str]]] = {}
@@ -93,7 +94,7 @@ def live_problems(context: ClientContext) -> list[Row]:
 
 
 def reported_problems(controllers: Sequence[ControllerRow]) -> Iterator[Row]:
-    """Rows like those of `live_problems`, from what these controllers have told the acting one."""
+    """Yield rows like those of `live_problems`, from these controllers' reports to the leader."""
     for one in controllers:
         name = name_of(one)
         if one["state"] == "silent":

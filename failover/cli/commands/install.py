@@ -99,7 +99,7 @@ def install(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Install or upgrade failover in the clusters, with your own rights and `helm`: one controller, or three in three regions. Shows its plan and asks."""
+    """Install or upgrade one controller, or three in three regions, using `helm` and your permissions. Shows the plan and asks."""
     from failover.cli.install.installer import install as carry_out
     from failover.cli.install.options import Installing
 

@@ -1,4 +1,4 @@
-"""Registers every command, and runs the command line. A plain `failover status` does without it: see `fast_status`."""
+"""Registers every command and runs the command line. A plain `failover status` skips this module: see `fast_status`."""
 
 import copy
 import os
@@ -96,6 +96,6 @@ def _completing(name: str) -> bool:
 
 
 def _program(name: str) -> str:
-    """`kubectl failover` for a person; for a shell that completes, the one word by which it knows the program."""
+    """Return the program name: `kubectl failover` for people, `kubectl-failover` for shell completion."""
     for_shell = _completing(name) or any(item in COMPLETION for item in sys.argv)
     return name.replace(" ", "-") if for_shell else name

@@ -250,7 +250,7 @@ def rbac(
         ),
     ] = False,
 ) -> None:
-    """Print the Kubernetes rights that the policies need, and no more."""
+    """Print the minimal Kubernetes permissions that the policies need."""
     from failover.cli.actions.validate import print_rbac
 
     print_rbac(place_of(None, policies), fence=fence, user=user, cluster=cluster, namespaces=namespaces)

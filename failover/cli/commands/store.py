@@ -55,7 +55,10 @@ def store_detach(
     ] = False,
     state: State = None,
 ) -> None:
-    """Where etcd has no quorum: make one controller's copy a store of its own, so that people can act."""
+    """Let one controller work without etcd after a loss of quorum.
+
+    The controller's local copy becomes an independent store, so that people can make changes.
+    """
     from failover.cli.store_moves import detach
 
     detach(place_of(state), reason, yes=yes)
@@ -63,7 +66,10 @@ def store_detach(
 
 @store_app.command("attach")
 def store_attach(reason: Reason = "", yes: Yes = False, state: State = None) -> None:
-    """Once etcd has a quorum again: bring a detached store back into it. The other controllers follow by themselves."""
+    """Move a detached store back into etcd once etcd has a quorum.
+
+    The other controllers follow automatically.
+    """
     from failover.cli.store_moves import attach
 
     attach(place_of(state), reason, yes=yes)

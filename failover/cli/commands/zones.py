@@ -1,4 +1,8 @@
-"""The `dns` commands: `repair`, `adopt` and `prepare` change records by a run, `selftest` its own; the others change none."""
+"""The `dns` commands.
+
+`repair`, `adopt` and `prepare` change records through a run. `selftest` changes its own test records. The other commands change
+no records.
+"""
 
 from typing import Annotated
 
@@ -59,7 +63,10 @@ def dns_discover(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """List the names of a zone that lead to the fleet, each with its line for the policy or the reason against one. Changes nothing."""
+    """List a zone's DNS names that point to the fleet.
+
+    Shows the policy line for each DNS name, or why none can be suggested. Changes nothing.
+    """
     from failover.cli.actions.zones import show_discovery
 
     show_discovery(place_of(state, policies), zone, output)
@@ -73,7 +80,10 @@ def dns_selftest(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Try at a zone's provider what a failover relies on, on scratch names or by a write that changes nothing. Exit with 3 unless all holds."""
+    """Test that a zone's provider behaves as a failover needs.
+
+    Uses scratch DNS names, or a write that changes nothing. Exit with 3 unless every check passes.
+    """
     from failover.cli.actions.selftest import run_selftest
 
     raise Stop(run_selftest(place_of(state, policies), zone, yes=yes, output=output))
@@ -132,7 +142,7 @@ def dns_release(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Stop watching a name that has left the policy. Its records stay as they are, and are no longer failover's."""
+    """Stop managing a DNS name that was removed from the policy. Its records stay unchanged."""
     from failover.cli.client.sending import command
     from failover.model.records import label_of
 

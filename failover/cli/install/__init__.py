@@ -1,4 +1,5 @@
-"""Carries out `failover install` and `failover uninstall`, with a person's own rights.
+"""Implements `failover install` and `failover uninstall`, using the user's own permissions.
 
-The clusters hold what is installed. Each step compares before it changes anything, so the same command finishes an interrupted one.
+The installation's state is read from the clusters. Each step compares before it changes anything, so repeating an interrupted
+command finishes the work.
 """

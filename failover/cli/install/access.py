@@ -1,4 +1,4 @@
-"""The person's client file, the first admin, and the files of a vantage outside the clusters."""
+"""Sets up access to an installation: the user's client file, the first admin, and files for external vantages."""
 
 import os
 import re
@@ -22,7 +22,7 @@ from failover.web.tokens import new_token, user_with
 
 
 class ClientFile:
-    """The one that has a context for this fleet, or else the first. `context`: that one, if there is one."""
+    """The client file with a context for this fleet, or else the first file. `context`: that context, if any."""
 
     def __init__(self, fleet: str) -> None:
         files = [Path(one) for one in os.environ.get(CONFIG_VARIABLE, "").split(":") if one] or [
@@ -96,7 +96,7 @@ def write_admin(policies: Path, name: str, token: str) -> None:
 
 
 def outside_tokens(policy: Policy, names: Sequence[str]) -> dict[str, str]:
-    """For the vantages that the policy lacks. An interrupted command has left its token in the file."""
+    """Return tokens for vantages not yet in the policy, reusing token files from an interrupted command."""
     known = {str(one.name) for one in policy.fleet.vantages}
     return {
         name: read_token(file) if (file := Path(f"{name}.token")).is_file() else new_token()

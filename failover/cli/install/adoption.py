@@ -1,4 +1,4 @@
-"""Offers a new installation the review and the adoption of what an earlier one has left in the fleet."""
+"""After a reinstall, lets the user review the fleet, unblock changes and adopt the earlier installation's DNS records."""
 
 from collections.abc import Iterable, Mapping
 

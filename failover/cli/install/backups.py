@@ -1,4 +1,4 @@
-"""Brings backups from the clusters to this machine, with the person's kubeconfig: a new one before a change, or a scheduled one."""
+"""Downloads a new or scheduled store backup from the clusters, using the user's kubeconfig."""
 
 import os
 import tempfile
@@ -26,7 +26,7 @@ with tempfile.TemporaryDirectory() as folder:
         sys.exit(1)
     shutil.copyfileobj(open(folder + "/failover.db", "rb"), sys.stdout.buffer)
 """
-"""It uses the release that runs in the pod, so that this release can open the backup again."""
+"""The script uses the pod's own version of failover, so that this version can open the backup again."""
 SEND_A_SCHEDULED_ONE = """
 import pathlib, shutil, sys
 found = {file.parent.name: file for file in sorted(pathlib.Path(sys.argv[1]).glob("2*/failover.db"))}
@@ -47,7 +47,7 @@ def with_a_store(sites: Sequence[Site]) -> Iterator[tuple[Site, str]]:
 
 
 def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> Path:
-    """From the first of these controllers that gives one. Raises Stop if none does."""
+    """Download a backup from the first controller that can provide one. Raises Stop if none can."""
     problems = []
     for site, pod in with_a_store(sites):
         target = folder / f"{new_name()}-{occasion}"

@@ -1,4 +1,4 @@
-"""Checks an installation: every path, and what the acting controller sees. And lists what `mode: auto` still needs."""
+"""Checks an installation's network paths and the leader's view of its components, and lists what `mode: auto` still needs."""
 
 import time
 from collections.abc import Collection, Iterator
@@ -41,7 +41,7 @@ def member_serves(remote: Place, name: str) -> bool:
 
 
 def blocked_paths(layout: Layout, policy: Policy, lost: Collection[str], timeout_s: float) -> list[str]:
-    """A pod in each cluster tries them, with the credentials of the part that uses them."""
+    """Return the blocked network paths. A pod in each cluster tests them with its component's credentials."""
     clusters = [
         (one.name, to_plain(one.access))
         for one in with_files_in(policy, files.FOLDER).fleet.clusters
@@ -61,7 +61,7 @@ def blocked_paths(layout: Layout, policy: Policy, lost: Collection[str], timeout
 
 
 def unseen(layout: Layout, remote: Place) -> Iterator[str]:
-    """The parts that the acting controller does not see at work."""
+    """Yield a message for each component that the leader does not see working."""
     try:
         status = read_status(remote)
     except Stop as stop:
@@ -91,7 +91,7 @@ def unseen(layout: Layout, remote: Place) -> Iterator[str]:
 
 
 def await_verdicts(remote: Place) -> None:
-    """New controllers need some probes for their first. Raises Stop."""
+    """Wait until new controllers have enough probe results for their first verdicts. Raises Stop."""
     ends = time.monotonic() + VERDICTS_WITHIN_S
     while time.monotonic() < ends:
         status = read_status(remote)

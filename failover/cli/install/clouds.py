@@ -26,7 +26,7 @@ NLB_BY_AUTO_MODE = {
 }
 NLB_BY_CONTROLLER = {f"{AWS}-type": "external", **NLB_BY_AUTO_MODE}
 NLB_BY_CLOUD_PROVIDER = {f"{AWS}-type": "nlb", f"{AWS}-cross-zone-load-balancing-enabled": "true"}
-"""The default there, a Classic Load Balancer, closes all ports when the first one fails."""
+"""Requests an NLB, because the default Classic Load Balancer closes all ports when the first port fails."""
 AUTO_MODE_DISKS = "ebs.csi.eks.amazonaws.com"
 GP3 = {"type": "gp3", "encrypted": "true"}
 
@@ -87,7 +87,7 @@ CLOUDS = (EKS, GKE, AKS)
 
 
 def cloud_of(site: Site) -> Cloud | None:
-    """The version tells also where a cluster has no nodes yet. Raises TargetError."""
+    """Detect the cloud from node labels or the server version, which needs no nodes. Raises TargetError."""
     version = (wait(site.cluster.read("/version")) or {}).get("gitVersion", "")
     labels = {key for one in site.nodes() for key in one["metadata"].get("labels", {})}
     for cloud in CLOUDS:
@@ -114,7 +114,7 @@ def _asks_for_internal(annotations: Data, cloud: Cloud) -> bool:
 
 
 def _is_internal(annotations: Data, balancer_class: str, cloud: Cloud) -> bool:
-    """As the controller that makes the load balancer reads it."""
+    """Whether the cloud's load balancer controller would make this load balancer internal."""
     if cloud is not EKS:
         return _asks_for_internal(annotations, cloud)
     if balancer_class == AUTO_MODE_CLASS:

@@ -1,4 +1,4 @@
-"""The last words of `failover install`: what the controllers find wrong, and what the person does next."""
+"""Prints the summary of `failover install`: problems that the controllers found, and the user's next steps."""
 
 import os
 from collections.abc import Collection, Iterator, Sequence
@@ -53,7 +53,7 @@ def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: 
 
 
 def unusable(problems: Sequence[Row], policy: Policy, lost: Collection[str]) -> list[str]:
-    """The zones, clusters and notifiers among these rows of `validate --live`. A verdict or a lack of room does not count."""
+    """Return the zones, clusters and notifiers that fail `validate --live`, ignoring verdicts and free capacity."""
     names = {str(one.name): f"cluster {one.name}" for one in policy.fleet.clusters if one.name not in lost}
     names |= {str(one.name): f"zone {one.name}" for one in policy.zones}
     names |= {f"notifier {one.name}": f"notifier {one.name}" for one in policy.notifiers}
