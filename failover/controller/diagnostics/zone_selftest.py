@@ -1,4 +1,7 @@
-"""`dns selftest`: tries each assumption of a zone's adapter at its provider, on scratch names. Unknown never counts as passed."""
+"""Implements `dns selftest`: tests on temporary (scratch) DNS names that the provider behaves as the zone's adapter assumes.
+
+An unknown result never counts as passed. A `member` is a routing record.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -34,10 +37,10 @@ from failover.model.text import counted, without_name
 from failover.planner.records.switching import with_weights
 
 PATIENCE_S = 210.0
-"""For one change to be served: as long as a run waits."""
+"""How long to wait until one change is served. A run waits equally long."""
 PAUSE_SHARE, PAUSE_MIN_S, PAUSE_MAX_S = 0.1, 0.05, 2.0
 ROUNDS = 5
-"""Of questions in which a member that is off must not show. One round may miss it by chance."""
+"""Rounds of DNS queries in which a disabled routing record must not appear. One round may miss the record by chance."""
 
 CREATED = "new records are served"
 STALE_CHANGE = "a stale change is refused as a whole"
@@ -49,7 +52,11 @@ BY_CHECK = ("a member goes off by the failing check", "without that check it com
 
 
 class SelftestResult(StrEnum):
-    """`UNKNOWN`: it could not be seen. `SKIPPED`: nothing in the policy relies on it, or only a drill can try it."""
+    """The result for one assumption.
+
+    `UNKNOWN`: the result could not be observed. `SKIPPED`: the policy does not rely on the assumption, or only a drill can test
+    it.
+    """
 
     HOLDS = "holds"
     FAILS = "fails"
@@ -70,10 +77,12 @@ async def selftest(
     acting: Mapping[ZoneName, DNSZone] | None = None,
     documents: Documents = no_documents,
 ) -> dict[str, Any]:
-    """A row for each assumption. Removes its records, also when it is cancelled. `tell`: gets a line for each step.
+    """Tests a zone and returns a row for each assumption. Removes the scratch records, even when cancelled.
 
-    A switch is tried through a controller's `acting` adapter, or else with the store's `documents`.
-    Raises UsageError for an unknown zone, and TargetError if the zone cannot be read or cleared at the beginning.
+    `tell` gets a progress line for each step. A global load balancer or routing control is tested through a controller's
+    `acting` adapter, or else with the store's `documents`.
+
+    Raises UsageError for an unknown zone, and TargetError if the zone cannot be read or cleared at the start.
     """
     (entry,) = chosen_zones(policy, [zone])
     if CAPABILITIES[entry.provider].switch:
@@ -114,7 +123,7 @@ class _Selftest:
         able = self._zone.capabilities
         self._switched = {scratch.members: BY_WEIGHT if able.steers else BY_ADDRESS}
         self._victims: dict[str, str] = {}
-        """By name, the member that was answered at first: that one goes off."""
+        """By DNS name, the routing record that was served first. The test disables that record."""
         self._created = False
         self.rows: dict[str, dict[str, Any]] = {}
         by_check = BY_CHECK if able.health_checked else ()
@@ -163,7 +172,9 @@ class _Selftest:
         }
 
     async def _try(self, assumption: str, attempt: Callable[[], Awaitable[SelftestAnswer]]) -> bool:
-        """Whether it holds. A verdict counts only if the scratch records are still ours afterwards."""
+        """Tests an assumption and returns whether it holds. The result counts only if this selftest still owns the scratch
+        records.
+        """
         began = self._scratch.mono()
         try:
             self._note(assumption, await attempt(), began)
@@ -182,7 +193,9 @@ class _Selftest:
         return ""
 
     async def _find_failing_check(self, policy: Policy) -> None:
-        """Without the check, its rows are skipped, unless a name of the policy needs it."""
+        """Looks for the always-failing health check. If it is missing, its tests are skipped, unless a DNS name in the policy
+        needs it.
+        """
         assert isinstance(self._zone, ProviderZone)
         member = RoutingRecord(record_type="A", identifier="", targets=(), ttl=1, routing=Routing.LATENCY)
         checks = await self._zone.checks_of([member])
@@ -211,7 +224,7 @@ class _Selftest:
         return await self._wait_for(held)
 
     async def _switch(self, *, on: bool) -> None:
-        """All names change at once, and each is watched by itself."""
+        """Changes all scratch names in one request, then verifies each name separately."""
         sending = asyncio.ensure_future(self._send_switch(on=on))
 
         async def watch(name: str) -> SelftestAnswer:
@@ -253,7 +266,9 @@ class _Selftest:
         return len(entry.resolvers if self._zone.private else entry.authoritative)
 
     async def _look(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
-        """Resolvers are asked only once the API has the change: they would keep the answer that a name does not exist."""
+        """Checks once whether `wanted` is served. Queries resolvers only after the API shows the change, since they cache
+        NXDOMAIN.
+        """
         answers, private = await self._zone.verify(wanted), self._zone.private
         if not self._servers():
             return (
@@ -276,7 +291,7 @@ class _Selftest:
         )
 
     async def _look_at_members(self, held: RecordSet) -> SelftestAnswer | None:
-        """None if the members that are on are answered, and no other."""
+        """Returns None if DNS answers contain exactly the enabled routing records, else the problem."""
         for _ in range(ROUNDS if held.resting else 1):
             each_off = [replace(held, weights=weights) for weights in ((0, 1), (1, 0))]
             found = await self._zone.fallbacks(each_off)
@@ -295,7 +310,7 @@ class _Selftest:
     # -- compare and swap ----------------------------------------------------------------------------------------------
 
     async def _stale_change(self) -> SelftestAnswer:
-        """The owner edits one of two names after they were read, and leaves the fence as it is."""
+        """Tests that a change is refused if the owner edited one of its two DNS names after the read, without touching the fence."""
         scratch = self._scratch
         (plain, members), fence = await scratch.read([scratch.plain, scratch.members], scratch.other)
         held, _ = await scratch.read_as_owner()
@@ -315,7 +330,7 @@ class _Selftest:
         return verdict
 
     async def _stale_fence(self) -> SelftestAnswer:
-        """A newer leader raises the fence after it was read, and leaves the records as they are."""
+        """Tests that a change is refused if a newer leader raised the fence after the read, without touching the records."""
         scratch = self._scratch
         (plain,), fence = await scratch.read([scratch.plain], scratch.other)
         await scratch.change([(plain, plain)], fence, scratch.next_fence(Epoch(scratch.epoch + 1)))
@@ -348,7 +363,7 @@ class _Selftest:
 
 
 def _switched(held: RecordSet, value: str, *, on: bool) -> RecordSet:
-    """As a run switches a member, or takes an address out."""
+    """Returns the record set with one routing record or address enabled or disabled, as a run would change it."""
     if held.steered:
         return with_weights(held, {value: held.resting_weight(value) if on else 0})
     return replace(held, values=tuple(one for one in ADDRESSES if on or one != value))

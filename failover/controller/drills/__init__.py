@@ -1,1 +1,1 @@
-"""Starts drills, conducts them, and measures real incidents by the same requests."""
+"""Starts and runs drills, and measures recovery from real incidents with the same test requests."""

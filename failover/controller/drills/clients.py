@@ -1,4 +1,7 @@
-"""Measures the recovery times of one run, and its database switches, for the vantages' requests by name."""
+"""Measures a run's recovery times from the requests that vantages send to the applications' DNS names.
+
+Also finds the periods of database switchovers, in which failed requests are expected.
+"""
 
 from collections.abc import Collection, Iterable
 from datetime import datetime
@@ -15,7 +18,7 @@ from failover.model.steps import ChangeRecordsStep
 
 
 def fresh_s(policy: Policy) -> float:
-    """A vantage that has not asked for so long is silent."""
+    """Returns the seconds without a request after which a vantage counts as silent."""
     timing = policy.fleet.timing
     return 3 * max(timing.interval_s, timing.timeout_s) + 2.0
 
@@ -38,7 +41,10 @@ def affected_by(began: DrillBegan, policy: Policy) -> list[ApplicationName]:
 def recoveries_of(
     context: Context, run: Run, began: datetime, *, ignored: Collection[str] = ()
 ) -> list[Recovery]:
-    """Of the applications of a closed run that have names or a promise. `ignored`: vantages that were lost themselves."""
+    """Returns the recovery of each application in a closed run that has DNS names or an `rto`.
+
+    `ignored`: vantages that were lost themselves.
+    """
     assert run.closed_at is not None
     found, began_mono = [], mono_of(context, began)
     for application in applications_among(context.policy, run.applications):
@@ -60,7 +66,7 @@ def recoveries_of(
 
 
 class Switchovers:
-    """The announced switches of databases in these runs: each from its first change of a role to the end of its run."""
+    """The periods of planned database switchovers in these runs, each from the first role change to the end of the run."""
 
     def __init__(self, context: Context, runs: Iterable[Run]) -> None:
         self._windows: list[tuple[Collection[ApplicationName], float, float]] = []

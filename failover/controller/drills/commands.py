@@ -1,4 +1,4 @@
-"""The verbs about drills. The calendar gives them too."""
+"""Handles the commands `drill plan`, `drill run` and `drill stop`. Scheduled drills use the same handlers."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -43,7 +43,9 @@ SENTENCE_MAX = 1000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedDrill:
-    """`answer`: of the command `plan`. `faults`: what a drill of the way `plan` has found."""
+    """A drill after its preflight checks. `answer`: the response of the `plan` command. `faults`: the findings of a `how: plan`
+    drill.
+    """
 
     began: DrillBegan
     answer: api.Data
@@ -122,7 +124,7 @@ class DrillCommands:
         await self.context.append([*((DRILLS, one) for one in events), *caller.receipt(answer)])
 
     async def _without_runs(self, found: CheckedDrill) -> DrillEnded | None:
-        """The end of a drill that moves nothing."""
+        """Returns the result of a drill that is refused or only plans. None if the drill needs a run."""
         began = found.began
         if found.refusals:
             return _refused(began, found.refusals)
@@ -196,11 +198,11 @@ class DrillCommands:
 
 
 FOR_A_PERSON = ("no-writer", "single-writer", "manual")
-"""Codes of writers that only a person moves after a loss. They do not fail a drill of the way `plan`."""
+"""Codes for primaries and single writers that only a person moves after a loss. They do not fail a `how: plan` drill."""
 
 
 def drain_of(began: DrillBegan) -> api.Data:
-    """The fields that the requests for its drain and for its failback share."""
+    """Returns the request fields that a drill's drain and failback share."""
     reason = f"drill {began.drill.name}" + f": {began.reason}" * bool(began.reason)
     return {
         "kind": RunKind.DRAIN.value,

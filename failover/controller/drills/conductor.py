@@ -1,4 +1,7 @@
-"""Advances the drill under way from the controller's turn: it looks, lets `next_move` decide, and carries that out."""
+"""Advances the current drill from the controller loop: collects the state, lets `next_move` decide, and carries out the decision.
+
+In names, `go_home` means fail back.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -38,11 +41,11 @@ from failover.supervision import cancel_and_wait, start_task
 
 LOOK_EVERY_S, RETRY_S, WINDOW_S = 1.0, 5.0, 60.0
 PATIENCE_S = 120.0
-"""So long its failback may be refused before it gives up and pages."""
+"""How long a drill's failback may be refused before the drill gives up and pages."""
 
 
 class Conductor:
-    """It has a task of its own, since a failback takes time to plan. It remembers nothing that a new leader needs."""
+    """Advances drills in a separate task, since planning a failback takes time. Holds no state that a new leader needs."""
 
     def __init__(self, context: Context, execute: Execute, lock: asyncio.Lock) -> None:
         self._context, self._execute, self._lock = context, execute, lock
@@ -51,7 +54,7 @@ class Conductor:
         self._counted: tuple[str, float, Requests] = ("", 0.0, Requests())
         """The drill, the second up to which its requests are counted, and their counts."""
         self._refused: tuple[float, str] | None = None
-        """Since when its failback is refused, and why."""
+        """Since when the drill's failback has been refused, and why."""
 
     def consider(self) -> None:
         context, now = self._context, self._context.now().mono
@@ -134,7 +137,7 @@ class Conductor:
         return [*leftovers(self._context, drain), *unread_names(self._context, drain)]
 
     def _barred(self, runs: Sequence[Run]) -> str:
-        """A failback would also undo the moves of others away from these clusters."""
+        """Returns why the drill cannot fail back, or "". For example, the failback would also undo another run's evacuation."""
         context, sources = self._context, set(runs[0].plan.sources)
         for one in context.history.displacements:
             if one.run != runs[0].id and sources.intersection(one.plan.sources):
@@ -147,7 +150,7 @@ class Conductor:
         return ""
 
     async def _go_home(self, record: DrillRecord, left: Sequence[Leftover]) -> None:
-        """By a failback, or by a `sync` of the applications with leftovers."""
+        """Starts the failback, or a `sync` of the applications in which changes of the drain remain."""
         context = self._context
         known = {
             *(one.name for one in context.policy.applications),
@@ -183,9 +186,10 @@ class Conductor:
         return ""
 
     def _count(self, record: DrillRecord, runs: Sequence[Run]) -> Requests:
-        """The latest seconds are counted anew each time, since reports come late. A new leader counts what it has heard.
+        """Counts the drill's requests. For an application that is not proven, only failures count.
 
-        Of an application that is not proven, only failures count.
+        The latest seconds are recounted each time, since reports arrive late. A new leader counts the reports that it has
+        received.
         """
         context, excuse = self._context, Switchovers(self._context, runs).excuse
         if self._counted[0] != record.id:
@@ -222,11 +226,9 @@ class Conductor:
 
 
 def with_losses(context: Context, record: DrillRecord, ended: DrillEnded) -> DrillEnded:
-    """Names the regions that were lost while a drill ran.
+    """Prefixes the result of a drill that did not pass with any real loss, for example `region south was lost during the drill`.
 
-    Failing requests stop a drill before any verdict exists, so its own reason cannot name the loss.
-
-    The end of a drill that did not pass, beginning with `region south was lost during the drill` if that happened.
+    Failing requests stop a drill before any verdict exists, so the drill's own reason cannot name the loss.
     """
     regions = _lost_regions(context, record)
     if not regions or ended.outcome is DrillOutcome.PASSED:
@@ -236,7 +238,7 @@ def with_losses(context: Context, record: DrillRecord, ended: DrillEnded) -> Dri
 
 
 def _lost_regions(context: Context, record: DrillRecord) -> list[str]:
-    """Those that do not serve now, and those that a run has moved away from since the drill began, even if they are back."""
+    """Returns the regions that do not serve now, or that a run has failed over from since the drill began, even if they recovered."""
     verdicts = [
         (one.subject.cluster, one.kind)
         for one in context.judgement.verdicts

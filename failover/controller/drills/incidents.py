@@ -1,4 +1,4 @@
-"""Measures the runs that have answered a real loss by the same requests as a drill, and journals that once for each."""
+"""Measures recovery from real outages with the same requests as a drill, and journals the result once per failover run."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -12,7 +12,7 @@ from failover.model.drills import DRILLS, IncidentMeasured, Lag, Recovery
 from failover.model.journal import Run
 
 PATIENCE_S, TOO_OLD_S = 600.0, 900.0
-"""After a run's end: so long resolvers may take, and from then on it is not measured any more."""
+"""Seconds after a run's end: how long to wait for resolvers, and the age at which the run is no longer measured."""
 
 
 async def measure_incidents(context: Context) -> None:
@@ -39,13 +39,15 @@ async def measure_incidents(context: Context) -> None:
 
 
 def _is_awaited(context: Context, recovery: Recovery, age_s: float) -> bool:
-    """An unverified application may never get a request that succeeds, so it delays the other measurements for less long."""
+    """Whether to keep waiting for a recovery time. The wait is shorter for an unverified application, whose requests may never
+    succeed.
+    """
     unverified = context.checks.of_application(recovery.application) is ServiceState.UNVERIFIED
     return recovery.seconds is None and age_s <= (MEASURES_S if unverified else PATIENCE_S)
 
 
 def _unless_failing(context: Context, run: Run, recovery: Recovery) -> Recovery:
-    """One request that succeeds is no recovery while DNS sends others to a remaining cluster that fails them."""
+    """Discards the recovery time if DNS still sends some clients to a surviving cluster that fails their requests."""
     for cluster, found in context.checks.failures_by_name(recovery.application):
         if cluster and cluster not in run.plan.sources:
             return replace(
@@ -55,7 +57,7 @@ def _unless_failing(context: Context, run: Run, recovery: Recovery) -> Recovery:
 
 
 def _first_failure(context: Context, run: Run) -> datetime | None:
-    """Of a person's run: the outage began before the command."""
+    """Returns when probes first failed, for a manual run: the outage began before the command."""
     verdicts = filter(None, map(context.judgement.of_cluster, run.plan.sources))
     firsts = [
         context.now().wall_of(one.first_failure_mono)
@@ -76,7 +78,7 @@ def _time_to_fail_s(context: Context, run: Run, seen: datetime) -> float:
 
 
 def _lags(context: Context, run: Run, began: datetime) -> Iterator[Lag]:
-    """A promotion with loss may lose the writes from `safe_until` to the outage."""
+    """Yields the seconds of writes at risk per database. A lossy promotion may lose the writes from `safe_until` to the outage."""
     promised = {one.name: one.rpo_s for one in context.policy.databases}
     for move in (part.database for part in run.plan.applications if part.database and part.left_out is None):
         if move.way is not None:

@@ -1,4 +1,7 @@
-"""Tells the vantages which connections to keep during a drill, and reads what they have counted on them."""
+"""Measures how a drill affects long-lived (`kept`) connections.
+
+An `order` tells the vantages which connections to hold open. The vantages report request counts for each connection.
+"""
 
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -19,7 +22,7 @@ OPEN_S, LOOK_EVERY_S = 5.0, 0.1
 
 
 def order_id(context: Context) -> str:
-    """Names the drill by its predecessor, because its own id exists only once it has begun."""
+    """Returns an id derived from the previous drill, because a drill has no id of its own until it begins."""
     history = context.journal.drills
     record = history.under_way
     before = (one for one in reversed(history.drills) if not record or one.first_entry < record.first_entry)
@@ -27,7 +30,9 @@ def order_id(context: Context) -> str:
 
 
 def kept_order(context: Context) -> KeptOrder | None:
-    """For the drill that is under way or announced. Standby controllers derive the same from the journal."""
+    """Returns the connections to hold open for the current or announced drill. Standby controllers derive the same from the
+    journal.
+    """
     record = context.journal.drills.under_way
     began = record.began if record is not None else context.kept_counts.announced
     if began is None:
@@ -78,7 +83,10 @@ async def open_connections(context: Context, began: DrillBegan, seen: Mapping[Va
 
 
 def measure_kept(context: Context, record: DrillRecord, runs: Sequence[Run]) -> KeptRequests | None:
-    """None if no vantage has reported any, or if an older controller could not read the journal entry that holds the result."""
+    """Returns the request counts on long-lived connections.
+
+    None if no vantage has reported any, or if an older controller could not read the journal entry that holds the result.
+    """
     order = kept_order(context)
     if order is None or not runs or not all(one.reads_kept for one in context.controllers()):
         return None
@@ -93,6 +101,9 @@ def measure_kept(context: Context, record: DrillRecord, runs: Sequence[Run]) -> 
 
 
 def failures_so_far(context: Context, record: DrillRecord, runs: Sequence[Run]) -> KeptRequests | None:
-    """For the journal, before the hold. That no request has failed yet says nothing, because the pods have only just stopped."""
+    """Returns the counts to journal before the drill's hold, or None if no request has failed.
+
+    Zero failures prove nothing yet, because the pods have only just stopped.
+    """
     kept = measure_kept(context, record, runs)
     return kept if kept is not None and kept.failed else None

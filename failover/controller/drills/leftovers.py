@@ -1,6 +1,6 @@
-"""Finds the changes of a drill's drain that still stand although its move is closed.
+"""Finds the changes of a drill's drain that remain after the failback.
 
-A failback closes the move even if it cannot reach a substitute cluster, or give a cluster its clients back.
+A failback counts as finished even if it cannot reach a cluster with replacement replicas, or return a cluster's traffic.
 """
 
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ Leftover = tuple[ApplicationName, str]
 
 
 def leftovers(context: Context, drain: Run) -> list[Leftover]:
-    """The drain's changes that still stand; a `sync` undoes them. None after a later move or preparation, which owns the differences."""
+    """Returns the drain's remaining changes, which a `sync` undoes. Empty after a later move or pre-scaling, which owns the drift."""
     moves = (
         run for run in context.runs.values() if run.plan.sources and run.plan.run_kind is not RunKind.FAILBACK
     )
@@ -30,7 +30,7 @@ def leftovers(context: Context, drain: Run) -> list[Leftover]:
 
 
 def unread_names(context: Context, drain: Run) -> list[Leftover]:
-    """The zones that the drain has changed and that cannot be read. Names that are unknown are not home."""
+    """Returns the zones that the drain changed and that are unreadable. Unknown DNS records do not count as failed back."""
     steps = (one for one in drain.plan.steps if isinstance(one, ChangeRecordsStep) and drain.dns_written)
     return [
         (one.application, f"zone {one.zone} cannot be read")
@@ -52,7 +52,9 @@ def _replicas(context: Context, drain: Run) -> Iterator[Leftover]:
 
 
 def _in_names(context: Context, drain: Run) -> Iterator[Leftover]:
-    """The values that the drain took out of a name, and that it still lacks. None after a change of policy, which may not want them."""
+    """Yields the DNS values that the drain removed and that are still missing. Empty after a policy change, which may have dropped
+    them.
+    """
     zones = context.observed.zones_since_changes()
     steps = drain.plan.steps if drain.plan.policy_generation == context.policy.generation else ()
     for step in (one for one in steps if isinstance(one, ChangeRecordsStep) and one.zone in zones):

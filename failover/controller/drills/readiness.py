@@ -1,4 +1,4 @@
-"""Says why a drill must not start now. It overrides nothing, so none of these refusals can be overridden."""
+"""Finds the reasons why a drill must not start now. Drills take no overrides, so none of these refusals can be overridden."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import timedelta
@@ -69,7 +69,9 @@ def unhealthy(context: Context, verb: str = "is") -> str:
 
 
 def of_the_loss(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusal]:
-    """A loss that needs a person for a database counts as survived, if a copy could take over."""
+    """Refuses a drill whose loss would not be survived. Needing a person to promote a usable standby database still counts as
+    survived.
+    """
     reasons = [
         f"{one.workload} would lack {one.missing} replicas"
         for one in outcome.short
@@ -89,7 +91,10 @@ def of_the_loss(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusa
 def of_the_requests(
     context: Context, began: DrillBegan, moves: Collection[str], seen: Mapping[VantageName, float]
 ) -> Iterator[Refusal]:
-    """`seen`: when each vantage last reported. An application that is not proven needs no request that succeeds."""
+    """Refuses a drill if the vantages' requests already fail or cannot measure it.
+
+    `seen`: when each vantage last reported. An application that is not proven needs no successful request.
+    """
     since, asking = context.now().mono - fresh_s(context.policy), set[str]()
     drill = began.drill
     for application in applications_among(context.policy, moves):

@@ -1,4 +1,8 @@
-"""Applies the service state of applications to a drill: failing clusters refuse it, and unverified applications are not proven."""
+"""Checks before a drill whether its applications serve requests.
+
+A failing cluster blocks the drill. An unverified application is reported as `not proven`: no request can show that it
+recovered.
+"""
 
 from collections.abc import Collection, Iterator
 from http import HTTPStatus
@@ -57,7 +61,9 @@ def _why_not_proven(context: Context, application: Application, row: Application
 
 
 def _is_served_by_name(context: Context, application: Application) -> bool:
-    """Whether every recent request for each of its DNS names has succeeded. Older vantages send these, but check no cluster."""
+    """Whether every recent request to each of the application's DNS names succeeded. Older vantages send these, but check no
+    cluster.
+    """
     samples = context.name_samples.since(application.name, context.now().mono - fresh_s(context.policy))
     asked = {one.name for one in samples}
     return all(one.succeeded for one in samples) and all(one.name in asked for one in application.dns)

@@ -1,4 +1,4 @@
-"""Takes the lease, loads the leader's state, keeps the lease, and hands it over."""
+"""Leader election: acquires the lease, loads the leader's state, renews the lease, and hands it over."""
 
 import asyncio
 from contextlib import suppress
@@ -21,12 +21,12 @@ from failover.model.store_member import LEFT_BEHIND
 TRY_EVERY_S = 1.0
 READ_FENCES_S = 3.0
 WARM_S = 3.0
-"""A standby that has followed the store until so shortly before it leads has judged all along, and does not warm up again."""
+"""A standby controller that followed the store this recently has current verdicts, and skips the warm-up on becoming leader."""
 
 
 @dataclass(frozen=True, slots=True)
 class Election:
-    """One controller's way to the lease and away from it."""
+    """Acquires and gives up the lease for one controller."""
 
     context: Context
     inbox: Inbox
@@ -39,7 +39,9 @@ class Election:
     service: ServiceRows
 
     async def run(self) -> None:
-        """Until cancelled. It first reads the fences of all targets that answer soon; the others are compared later."""
+        """Leads or stands by until cancelled. First reads the fences of all targets that answer quickly; the others are compared
+        later.
+        """
         context, ports = self.context, self.context.ports
         with suppress(TimeoutError):
             async with asyncio.timeout(READ_FENCES_S):
@@ -55,7 +57,7 @@ class Election:
             await ports.clock.sleep(TRY_EVERY_S)
 
     def knows_leader(self) -> bool:
-        """Whether this controller acts, or knows of one that does: by its note, by a vantage, or by its lease on the same disk."""
+        """Whether this controller leads, or knows of a leader from a peer's note, a vantage, or a lease on the same disk."""
         context, now = self.context, self.context.now()
         if context.leadership.acting(now) or self.inbox.hears_of_leader(now):
             return True
@@ -75,10 +77,10 @@ class Election:
                 context.emit_event("standby", f"standing by: {leadership.standby}")
 
     async def lead_once(self, *, take_over: bool = False, reviewed: bool = False) -> bool:
-        """Try to become the leader, with an epoch one above the highest in the store and in every readable fence.
+        """Tries to become the leader, with an epoch one above the highest in the store and in every readable fence.
 
-        A fence above everything that the store knows means that somebody acted of whom it says nothing (I28), unless a
-        person has `reviewed` it.
+        A fence above every epoch in the store means that a leader unknown to the store has made changes (I28). `reviewed`: a
+        person has already checked that.
         """
         context, fence = self.context, self.context.observed.highest_fence()
         await self._leave_if_left_behind()
@@ -143,7 +145,7 @@ class Election:
         return True
 
     async def _leave_if_left_behind(self) -> bool:
-        """Stops leading after another's `store detach`, which shows as a fence far above our journal's epoch."""
+        """Stops leading if another controller ran `store detach`, which shows as a fence far above this journal's epoch."""
         context, shared = self.context, self.context.ports.shared_store
         if shared is None or shared.trouble or not context.journal.head:
             return False

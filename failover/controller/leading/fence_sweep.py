@@ -1,4 +1,4 @@
-"""After a detach, raises every fence to our epoch, so that the controllers that were left behind are refused when they return."""
+"""After `store detach`, raises every fence to this leader's epoch, so that the old store's controllers are refused if they return."""
 
 import asyncio
 from collections.abc import Iterator
@@ -20,11 +20,11 @@ from failover.status.document import Fences
 
 EVERY_S, AGAIN_S = 0.5, 10.0
 FAR_ABOVE = 1_000_000
-"""Epochs between the detached store and the others: more changes of leader than they will see."""
+"""The gap in epochs between the detached store and the old one: more leader changes than the old store will ever see."""
 
 
 class FenceSweep:
-    """A fence that is not reached is tried again whenever its target can be read."""
+    """Raises the fences. A fence that could not be raised is retried whenever its cluster or zone is readable."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -48,7 +48,7 @@ class FenceSweep:
             await context.ports.clock.sleep(EVERY_S)
 
     def row(self) -> Fences:
-        """A fence that cannot be read counts as not raised."""
+        """Returns the fences still to be raised, for the status. An unreadable fence counts as not raised."""
         context, epoch = self._context, self._context.leadership.epoch or Epoch(FAR_ABOVE)
         observed, policy = context.observed, context.policy
         raising = [name for name, _ in self._lower(epoch) if name not in self._raised]
@@ -102,7 +102,7 @@ class FenceSweep:
                     yield f"{state.zone}/{application.name}", RecordsChange(change=change)
 
     def _is_ours(self, state: ZoneState, standing: FenceRecord | None) -> bool:
-        """Names without a fence are changed by no controller of this fleet, unless their zone adopts them."""
+        """Whether this fleet manages the records. Records without a fence are managed only if their zone sets `adopt`."""
         policy = self._context.policy
         return (
             standing.owner == policy.fleet.name

@@ -1,6 +1,7 @@
-"""Finds out, before it has to lead, whether this controller could use every zone, cluster, database and notifier. Changes nothing.
+"""Checks, before this controller has to lead, whether it can use every zone, cluster, database and notifier. Changes nothing.
 
-Every controller reads zones and clusters anyway. This adds what a reading does not show: rights, test updates, and files.
+Every controller reads zones and clusters anyway. This module adds checks of permissions, test updates and files. A `Lack`
+describes a target that the controller cannot use.
 """
 
 import asyncio
@@ -27,16 +28,16 @@ from failover.supervision import cancel_and_wait, start_task
 TURN_S = 0.5
 RIGHTS_EVERY_S, FILES_EVERY_S = 300.0, 10.0
 AGAIN_FIRST_S, AGAIN_MAX_S = 3.0, 15.0
-"""After a failed check. It is shorter than a leader's patience, so a mended zone ends a handover before it begins."""
+"""Retry delays after a failed check. Shorter than a leader's wait before a handover, so a repaired zone prevents the handover."""
 CHECKS_AT_ONCE = 4
 WORKLOADS_TRIED = 20
 SENTENCE_MAX, SENTENCES_MAX = 300, 8
-"""A note goes to etcd five times a second. Further lacks have a name only."""
+"""Size limits, because a controller writes its note to etcd five times a second. Further unusable targets are only named."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Check:
-    """The latest one of a target. `problem`: "" if it passed. `began`, `due`: monotonic seconds. `failures`: in a row."""
+    """A target's latest check. `problem`: "" if it passed. `began`, `due`: monotonic seconds. `failures`: consecutive failures."""
 
     problem: str
     began: float
@@ -46,9 +47,10 @@ class Check:
 
 
 class Fitness:
-    """`lacks`: what this controller cannot use now. `checked`: it has tried all that the policy names.
+    """Tracks which targets this controller can use.
 
-    `zones`: those that it has read and tried since another controller began to lack them.
+    `lacks`: the targets that are unusable now. `checked`: every target in the policy has been tried. `zones`: the zones that
+    were read and checked since another controller reported them unusable.
     """
 
     def __init__(self, context: Context, listener_causes: Callable[[datetime], Iterable[Cause]]) -> None:
@@ -61,7 +63,7 @@ class Fitness:
         self._doubted: dict[UsedTarget, float] = {}
 
     def doubt(self, target: UsedTarget) -> None:
-        """Another controller has begun to lack this. An earlier success here no longer proves that the two differ."""
+        """Forces a new check of a target that another controller can no longer use: the target may now fail for both."""
         self._doubted[target] = self._context.now().mono
 
     async def run(self) -> None:
@@ -109,7 +111,7 @@ class Fitness:
         )
 
     def _targets(self) -> Iterator[UsedTarget]:
-        """Without clusters that are down: no controller can use these."""
+        """Yields the targets to check. Omits clusters that are down, which no controller can use."""
         context = self._context
         yield from ((ZONE, one.name) for one in context.policy.zones)
         if context.ports.sender is not None:
@@ -139,7 +141,9 @@ class Fitness:
     def _databases(
         self, targets: Collection[UsedTarget], unread: Collection[UsedTarget]
     ) -> Iterator[tuple[UsedTarget, str]]:
-        """Those with a member that has been silent for a while. A cluster that is down or unread is named by itself."""
+        """Yields the databases with a member that has been silent for a while. Down or unreadable clusters are reported
+        separately.
+        """
         context, now = self._context, self._context.now()
         usable = {one[1] for one in targets if one[0] == CLUSTER and one not in unread}
         for database in context.policy.databases:
@@ -163,7 +167,7 @@ class Fitness:
             yield (CERTIFICATE, one.cluster), one.sentence, one.page
 
     def _start_checks(self, ready: Collection[UsedTarget]) -> None:
-        """Clusters that do not answer may hold up other clusters, but no zone or notifier."""
+        """Starts the checks that are due. Unresponsive clusters may delay other clusters, but never a zone or notifier."""
         self._tasks = {target: task for target, task in self._tasks.items() if not task.done()}
         for target in (one for one in ready if one not in self._tasks and self._is_due(one)):
             if target[0] != CLUSTER or len(self._tasks) < CHECKS_AT_ONCE:
@@ -198,7 +202,7 @@ class Fitness:
             )
 
     async def _zone(self, name: str) -> Iterable[RightProblem]:
-        """An HTTP API has no write without effect, so there the reading is the whole proof."""
+        """Checks that a zone accepts updates. An HTTP API has no no-op write, so a successful read must suffice there."""
         context = self._context
         zone = context.ports.zones.get(ZoneName(name))
         if zone is None or zone.capabilities.http_api:
@@ -206,7 +210,7 @@ class Fitness:
         return await zone.check(zone_names(context.policy.publishers, zone.name)[0])
 
     async def _cluster(self, name: str) -> Iterable[RightProblem]:
-        """One workload stands for all of its kind in its namespace. A missing fence has a condition of its own."""
+        """Checks a cluster's permissions on one workload per kind and namespace. A missing fence has its own condition."""
         context = self._context
         cluster = context.ports.clusters.get(ClusterName(name))
         if cluster is None or name not in context.policy.fleet.region_of:
