@@ -46,13 +46,16 @@ SENTENCE_MAX = 500
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadResult:
-    """A valid policy, what is questionable about it, the files that it came from, and those beside them.
+    """A valid policy with its warnings, its source files, and the files that were skipped.
 
-    `missing`: warnings of kubeconfigs and keys that it names and that cannot be read here.
-    `manifests`: those in force, of each application that names a folder of them. `manifest_problems`: why the files of an
-    application are not in force; its last good manifests are, if there are any. `manifest_folders`: the folders, with Kustomize bases.
-    `unrendered`: applications whose chart or Kustomize folder was not rendered; they have their last good manifests, or none.
-    `absent`: applications whose folder does not exist. `texts`: of the files that hold policies.
+    `missing`: warnings about kubeconfigs and keys that cannot be read on this machine. `texts`: the contents of the policy
+    files.
+
+    `manifests`: each application's manifests in effect. `manifest_problems`: why an application's files were rejected; its last
+    good manifests, if any, stay in effect. `manifest_folders`: includes Kustomize bases.
+
+    `unrendered`: applications whose chart or Kustomize folder was not rendered; they keep their last good manifests, if any.
+    `absent`: applications whose folder does not exist.
     """
 
     policy: Policy
@@ -180,7 +183,7 @@ def _add_teams(
 
 @contextmanager
 def _without_collector() -> Iterator[None]:
-    """Python's cycle collector off: it would walk again and again over hundreds of thousands of new objects, all in use."""
+    """Disables the cycle collector, which would repeatedly scan hundreds of thousands of new objects that are all in use."""
     running = gc.isenabled()
     gc.disable()
     try:
@@ -246,7 +249,7 @@ def _load(
 def _compiled(
     parsed: Sequence[Parsed], workloads: Mapping[ApplicationName, Sequence[WorkloadRef]], place: Path
 ) -> Policy:
-    """Raises PolicyError for what shows only with the workloads of the manifests."""
+    """Compiles the policy. Raises PolicyError for problems that appear only once the manifests' workloads are known."""
     policy = compile_policy(parsed, workloads)
     if problems := list(members_among_workloads(parsed, policy)):
         raise _refused(problems, place)
@@ -276,7 +279,7 @@ def _misspellings(
 def _also_of_manifests(
     parsed: Sequence[Parsed], broken: Sequence[Marked], told: set[Problem], root: Path, render: Render | None
 ) -> Iterator[Problem]:
-    """The problems of the manifests of an invalid policy, without those that only follow from what is `told`."""
+    """Yields the manifest problems of an invalid policy, except consequences of the problems already reported in `told`."""
     applications = documents_of(parsed, ApplicationDocument)
     invalid = [*broken, *(item.marked for item in applications if item.repaired)]
     cut_down = [item for marked in invalid if (item := _manifests_alone(marked)) is not None]
@@ -350,7 +353,7 @@ def _depth(directory: Path, path: Path) -> int:
 
 
 def _some(found: Iterator[Problem]) -> list[Problem]:
-    """Problems and warnings until there are too many problems."""
+    """Collects problems and warnings, and stops after `PROBLEMS_MAX` errors."""
     some, left = [], PROBLEMS_MAX
     for item in found:
         some.append(item)
@@ -368,14 +371,14 @@ def _refused(problems: Iterable[Problem], directory: Path) -> PolicyError:
 
 
 def in_order(problems: Iterable[Problem]) -> list[Problem]:
-    """By their places, each as it can be shown."""
+    """Returns the problems sorted by file, line and column, each formatted for display."""
     return sorted(
         map(_on_one_line, problems), key=lambda item: (item.file, item.line, item.column, item.sentence)
     )
 
 
 def _on_one_line(problem: Problem) -> Problem:
-    """As it can be shown: a key or a value may hold anything, and no sentence is longer than a screen."""
+    """Reduces a problem to one line of limited length, because a quoted key or value may contain anything."""
     sentence = " ".join(problem.sentence.split())
     if len(sentence) > SENTENCE_MAX:
         sentence = f"{sentence[:SENTENCE_MAX]}…"

@@ -1,4 +1,4 @@
-"""Says which losses of regions would wait for a person because of the limits in the Guards document."""
+"""Reports which region losses would need a person's decision because they exceed the limits in the Guards document."""
 
 from collections.abc import Iterator
 
@@ -47,7 +47,7 @@ def _left_to_people(fleet: Fleet, guards: GuardSettings, correlated_limit: int) 
 
 
 def _waits(regions: tuple[RegionName, ...], field: str, limit: int) -> str:
-    """`regions`: more than `limit` of them."""
+    """Describes an example loss that exceeds `limit`. `regions` must have more than `limit` entries."""
     when = {"perHour": " within an hour", "perDay": " within a day"}.get(field, "")
     return (
         f"the loss of {regions[limit]} after {_listed(regions[:limit])}{when} would wait for a person while "

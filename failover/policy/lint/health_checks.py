@@ -22,7 +22,7 @@ UNREACHABLE = tuple(
 def check_prepared(
     zones: Sequence[Parsed], applications: Sequence[Parsed], known: Known
 ) -> Iterator[Problem]:
-    """What Route 53 would see otherwise than the probes of the clusters in the weighted names of such a zone."""
+    """Reports where Route 53 health checks would differ from the clusters' probes, for weighted DNS names in `prepare` zones."""
     for zone in zones:
         if not zone.document.spec.prepare:
             continue
@@ -44,7 +44,7 @@ def check_prepared(
 
 
 def _differences(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
-    """(sentence, is it only a warning) for each."""
+    """Yields (message, whether it is only a warning) for each way a health check would differ from the cluster's probe."""
     probe = entry.data_probe
     hidden = [
         value

@@ -24,13 +24,13 @@ LEVELS = (
 
 
 def unknown(what: str, name: str, known: Iterable[str]) -> str:
-    """`there is no cluster "x"; did you mean "y"?`, or the list of names."""
+    """Returns the error message for an unknown name, with the closest known name or else a list of known names."""
     return _unknown(what, name, tuple(sorted(known)))
 
 
 @lru_cache(maxsize=256)
 def _unknown(what: str, name: str, names: tuple[str, ...]) -> str:
-    """Kept, because thousands of applications may name the same cluster that was removed."""
+    """Builds the message for `unknown`. Cached, because thousands of applications may refer to the same removed cluster."""
     if close := closest(name, names):
         return f"there is no {what} {shown(name)}; did you mean {close!r}?"
     return f"there is no {what} {shown(name)} (there are: {', '.join(names[:12]) or 'none'})"
@@ -79,7 +79,7 @@ class Known:
         return self.index.fleet if self.index is not None else None
 
     def no_domain(self, text: str) -> str:
-        """A sentence if the name means no domain or several; "" if it means one, or if the names are not all known."""
+        """Returns an error message if the domain name is unknown or ambiguous, else "". Also "" if the known names are incomplete."""
         if self.domains is None:
             return ""
         found = self.called.get(text, [])
@@ -90,19 +90,19 @@ class Known:
         return ""
 
     def no_cluster(self, name: str) -> str:
-        """A sentence if there is no such cluster; "" if there is, or if the names are not all known."""
+        """Returns an error message if the cluster does not exist, else "". Also "" if the known names are incomplete."""
         told = self.domains is None or name in self.clusters
         return "" if told else unknown("cluster", name, self.clusters)
 
     def only_witnesses(self, names: Iterable[str]) -> str:
-        """A sentence if all of these clusters are witnesses; "" if one is not."""
+        """Returns an error message if all of these clusters are witnesses, else ""."""
         found = sorted(names)
         if self.fleet is None or not found or not set(found) <= set(self.fleet.witnesses):
             return ""
         return f"{found[0]} is a witness, and runs no application: name another cluster, or take it out of the Fleet's `witnesses`"
 
     def no_zone(self, name: str) -> str:
-        """A sentence if there is no such zone; "" if there is, or if the names are not all known."""
+        """Returns an error message if the zone does not exist, else "". Also "" if the known names are incomplete."""
         told = not self.all_zones or name in self.zones
         return "" if told else unknown("zone", name, self.zones)
 
@@ -135,7 +135,7 @@ def _named(spec: Any) -> Iterator[Domain | None]:
 
 
 def clusters_with_paths(item: Parsed) -> list[tuple[tuple[str | int, ...], Any]]:
-    """Every cluster document of a fleet with the path at which it stands."""
+    """Returns each cluster entry of a Fleet with its path in the document."""
     found: list[tuple[tuple[str | int, ...], Any]] = []
     for p, provider in enumerate(item.document.spec.providers):
         for r, region in enumerate(provider.regions):

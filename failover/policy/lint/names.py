@@ -1,4 +1,7 @@
-"""Checks the `dns` entries of an Application: zones, owners, what each provider can hold, and steered names."""
+"""Checks the `dns` entries of an Application: their zones, duplicate owners, and what each DNS provider supports.
+
+A "steered" DNS name (`steer`) uses existing routing records that another tool owns.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -29,7 +32,7 @@ NAME_MAX = 254
 
 
 def _published_by(one: Any, spec: Any, known: Known) -> tuple[ClusterEntry, ...]:
-    """Clusters that a name may publish; none if the fleet cannot be read."""
+    """Returns the clusters that a DNS name may point to, or () if the fleet cannot be read."""
     if known.index is None:
         return ()
     return known.index.chosen(frozenset(one.clusters) or placed_in(spec, known))
@@ -85,7 +88,10 @@ def _type(one: Any) -> str:
 
 
 def _steered(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) -> Iterator[Problem]:
-    """The records decide what other names' fields do, and each cluster's member can be found."""
+    """Checks a DNS name with `steer`: each cluster's routing record must be identifiable.
+
+    Rejects `type`, `ttl`, `publish` and `weights`, because the existing records determine them.
+    """
     for field in sorted(one.model_fields_set & {"type", "ttl", "publish", "weights"}):
         sentence = "does not apply to a steered name, whose own records decide that: remove it"
         yield item.marked.problem((*path, field), sentence, key=True)
@@ -185,7 +191,7 @@ def _can(item: Parsed, path: tuple[str | int, ...], one: Any, zone: str, known: 
 
 
 def check_atomic(item: Parsed, known: Known) -> Iterator[Problem]:
-    """Warns if the application's names in a zone are too many for one change. Not every provider makes that atomic."""
+    """Warns if an application's DNS names in one zone do not fit in a single atomic change at the provider."""
     for zone, provider in known.providers.items():
         able, apex = CAPABILITIES[provider], known.zones.get(zone, "")
         held = [
@@ -204,7 +210,7 @@ def check_atomic(item: Parsed, known: Known) -> Iterator[Problem]:
 
 
 def _values(item: Parsed, one: Any, known: Known) -> tuple[str, ...]:
-    """Values of a name while every cluster that it may publish serves; () if the fleet cannot be read."""
+    """Returns the record values of a DNS name when all its clusters serve, or () if the fleet cannot be read."""
     entries = _published_by(one, item.document.spec, known)
     if one.type == "CNAME":
         return (entries[0].hostname,) if entries else ()

@@ -98,7 +98,10 @@ def _heartbeat(item: Parsed) -> Iterator[Problem]:
 
 
 def _circle(first: str, following: dict[str, str | None]) -> list[str]:
-    """The way from a notifier back to itself. Only the first name of a circle reports it."""
+    """Returns the cycle of `otherwise` links from `first` back to itself, or [].
+
+    Only the alphabetically first notifier in a cycle reports it.
+    """
     way = [first]
     while (name := following.get(way[-1])) and name not in way:
         way.append(name)

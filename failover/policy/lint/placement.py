@@ -168,7 +168,7 @@ def _prices(item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: Fle
 
 
 def check_promise(item: Parsed, known: Known) -> Iterator[Problem]:
-    """`survives: region` needs workloads that may run in more than one region."""
+    """Checks the `survives` objective. For example, `survives: region` needs workloads that may run in several regions."""
     spec = item.document.spec
     if spec.survives is None or known.index is None:
         return

@@ -4,7 +4,7 @@ from failover.model.policy import Policy
 
 
 def unprobed_notes(policy: Policy) -> list[str]:
-    """One note that names them all, or none. An application with `check: false` has chosen to go without."""
+    """Returns at most one note, which lists the applications without a probe. Skips applications with `check: false`."""
     names = sorted(
         one.name for one in policy.applications if one.dns and one.checked and one.data_probe is None
     )

@@ -1,4 +1,4 @@
-"""Checks User documents: each token has one holder, and no user passes for automation."""
+"""Checks User documents: tokens must not be shared, and the user name `automation` is reserved."""
 
 from collections.abc import Iterator, Sequence
 

@@ -25,9 +25,9 @@ Overlap = tuple[Window, Window, datetime]
 
 @lru_cache(maxsize=256)
 def overlap(windows: tuple[Window, ...]) -> Overlap | None:
-    """The first two windows that hold at once, and when the later one begins: the same twice where one runs into itself.
+    """Returns the first two overlapping windows and the start of the later window, or None. Raises CronError.
 
-    Raises CronError.
+    A window that overlaps its own next start is returned twice.
     """
     if not windows:
         return None
@@ -50,7 +50,7 @@ def overlap(windows: tuple[Window, ...]) -> Overlap | None:
 
 
 def _on_day(windows: Sequence[Window], due: Sequence[bytes], day: int, around: range) -> Overlap | None:
-    """The first window that a window beginning on this local day overlaps. `due`: the days of each."""
+    """Returns the first overlap of a window that starts on this local day. `due` holds each window's `_due_days`."""
     rows = sorted(
         (start, number, at == day)
         for number, window in enumerate(windows)
@@ -67,7 +67,7 @@ def _on_day(windows: Sequence[Window], due: Sequence[bytes], day: int, around: r
 
 @lru_cache(maxsize=1024)
 def _due_days(cron: str) -> bytes:
-    """For each day 1 where the expression comes due on it, at whatever time."""
+    """Returns one byte per day: 1 if the cron expression fires at any time on that day."""
     return bytes(map(due_kinds(cron).__getitem__, _kinds()))
 
 
@@ -79,7 +79,7 @@ def _kinds() -> tuple[int, ...]:
 
 @lru_cache(maxsize=1024)
 def _minutes(cron: str) -> tuple[int, ...]:
-    """The minutes of a day on which it is due."""
+    """Returns the minutes after midnight at which the cron expression fires."""
     fields = translated(cron)
     hours = range(24) if fields["hour"] == "*" else map(int, fields["hour"].split(","))
     minutes = range(60) if fields["minute"] == "*" else sorted(map(int, fields["minute"].split(",")))
@@ -88,7 +88,7 @@ def _minutes(cron: str) -> tuple[int, ...]:
 
 @lru_cache(maxsize=64)
 def _offsets(timezone: str) -> tuple[int, ...]:
-    """Seconds before UTC at the beginning of each local day. Raises CronError."""
+    """Returns the UTC offset in seconds at the start of each local day. Raises CronError."""
     zone = zone_of(timezone)
     found = []
     for day in range(DAYS):
@@ -98,7 +98,7 @@ def _offsets(timezone: str) -> tuple[int, ...]:
 
 
 def _starts(cron: str, timezone: str, day: int) -> Iterator[float]:
-    """When it begins on a local day, in seconds since 1970; by the calendar itself where the clocks change on that day."""
+    """Yields the Unix times at which `cron` fires on a local day. Asks the scheduler's trigger on days with a clock change."""
     offsets = _offsets(timezone)
     begins = _since_1970(day) - offsets[day]
     if offsets[day] == offsets[day + 1]:

@@ -77,7 +77,7 @@ def _changes(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) 
 def _leaves_nothing(
     item: Parsed, path: tuple[str | int, ...], window: Window, index: FleetIndex
 ) -> Iterator[Problem]:
-    """It must name clusters that some workload may use, and leave each workload a cluster with a weight."""
+    """Checks that a window names a cluster that some workload may use, and leaves each workload a cluster with a weight above 0."""
     weights, touched = dict(window.weights), {*dict(window.weights), *dict(window.groups)}
     used = False
     for document in item.document.spec.placed:

@@ -30,7 +30,7 @@ def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
 
 
 def _place(spec: Any) -> tuple[object, ...]:
-    """Where a zone is written. Two documents with one apex at different providers are different places."""
+    """Returns a key for where a zone is hosted. The same apex at different providers gives different keys."""
     primary = (spec.primary.address, spec.primary.port) if spec.primary is not None else ()
     where = (
         spec.hosted_zone,
@@ -105,7 +105,7 @@ def _fields(item: Parsed) -> Iterator[Problem]:
 
 
 def _fence(item: Parsed) -> Iterator[Problem]:
-    """A zone whose fence rests on an inference says so."""
+    """Requires an explicit `fence` setting if the provider does not guarantee to reject a former leader's changes."""
     spec = item.document.spec
     if CAPABILITIES[spec.provider].switch and spec.fence != BEST_EFFORT:
         yield item.marked.problem(

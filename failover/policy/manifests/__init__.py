@@ -1,6 +1,6 @@
-"""Reads an application's folder of Kubernetes manifests: each folder whole or not at all, and by itself.
+"""Reads each application's folder of Kubernetes manifests. A folder is accepted or rejected as a whole, independently of others.
 
-What is wrong with manifests is no error of the policy. No sentence and no event quotes a value of theirs: it may be secret.
+An error in manifests does not invalidate the policy. Messages and events never quote manifest values, which may be secret.
 """
 
 from failover.policy.manifests.folder import files_below

@@ -21,7 +21,7 @@ _KEYED = {
     "imagePullSecrets": ("name",),
     "hostAliases": ("ip",),
 }
-"""Lists whose entries server-side apply tells apart, and by which fields."""
+"""The lists that server-side apply merges by key, with their key fields."""
 _UNIQUE = {
     (True, "ports"): "give one of them another `port`, and keep its `targetPort`",
     (False, "volumes"): "give one of them another name",
@@ -35,7 +35,7 @@ _WITH_BUNDLES = ("admissionregistration.k8s.io", "apiregistration.k8s.io")
 
 
 def appliable(ref: ObjectRef, data: dict[str, Any]) -> dict[str, Any]:
-    """The same object in a form that a server takes again and again without a conflict."""
+    """Returns the object in a form that an API server accepts repeatedly without a conflict."""
     if ref.group not in GROUPS:
         found: dict[str, Any] = _without_nulls(data)
         return {**found, "metadata": data["metadata"]}
@@ -87,7 +87,7 @@ def _repeated_in(written: Written, path: Path_, items: list[Any]) -> Iterator[Pr
 
 
 def _name_of(item: Any, field: str) -> str:
-    """`8080/TCP`; "" for an entry without its key."""
+    """Returns the key of a list entry, such as `8080/TCP`, or "" if the entry has no key."""
     if not isinstance(item, dict):
         return ""
     parts = [str(item[key]) for key in _KEYED[field] if item.get(key)]
@@ -97,7 +97,7 @@ def _name_of(item: Any, field: str) -> str:
 
 
 def _without_nulls(value: Any) -> Any:
-    """A server drops them from a custom resource that is created, and refuses them in one that is applied."""
+    """Removes null fields. An API server drops them when creating a custom resource, but rejects them in an apply."""
     if isinstance(value, list):
         return [_without_nulls(item) for item in value]
     if not isinstance(value, dict):
@@ -117,14 +117,20 @@ def _tidied(value: Any, field: str) -> Any:
 
 
 def _is_placeholder(field: str, key: str, value: Any) -> bool:
-    """A port without its protocol would be added anew by each apply, an amount would be 0, and a bundle is injected later."""
+    """Whether a field is an empty placeholder that must be dropped.
+
+    A null protocol would make each apply add the port again, a null amount would become 0, and a `caBundle` is injected later.
+    """
     if key == "caBundle":
         return not value or value == _NO_BUNDLE
     return value is None and (field in _AMOUNTS or (field, key) == ("ports", "protocol"))
 
 
 def _kept(items: list[Any], field: str) -> list[int]:
-    """The positions that stay: the last of equal entries, and of variables with one name. A variable that is used in between stays."""
+    """Returns the indexes to keep: the last of identical entries, and the last of `env` variables with the same name.
+
+    An earlier variable is also kept if an entry in between refers to it.
+    """
     keys = [repr(item.get("name") if field == "env" and isinstance(item, dict) else item) for item in items]
     last = {key: number for number, key in enumerate(keys)}
     return [
