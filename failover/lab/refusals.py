@@ -31,12 +31,12 @@ def ignore_refusal(answer: str, sent: str, current: str) -> None:
 
 
 def refusal_line(provider: str, answer: str, sent: str, current: str) -> str:
-    """The log line of a refusal. Under `refused` stands the server's answer."""
+    """Format a refusal as a JSON log line. The key `refused` holds the server's answer."""
     return json.dumps({"refused": answer, "provider": provider, "sent": sent, "stands": current})
 
 
 def refusals_in(log: str) -> list[FenceRefusal]:
-    """Read the refusals from a log, in order. Other lines, and changes without a fence of ours, are skipped."""
+    """Read the refusals from a log, in order. Other lines, and changes without a valid fence record, are skipped."""
     found = []
     for line in log.splitlines():
         if not line.startswith('{"refused"'):

@@ -60,7 +60,7 @@ class LabRegion:
             self._balancers.append(LabLoadBalancers(store, endpoint, number=one["api_port"]))
 
     async def start(self) -> None:
-        """Start everything in it."""
+        """Start the region's database operators, API servers, endpoints and load balancers."""
         for operator in self._operators.values():
             await operator.start()
         for server in self.servers.values():
@@ -71,8 +71,10 @@ class LabRegion:
             balancers.start()
 
     async def handle_request(self, request: dict[str, Any]) -> None:
-        """Handle one request of the control socket: `faults` for one cluster, or a named `flapping` that is switched on
-        or off, or `clone_from` for its member of the database.
+        """Handle a control socket request for one cluster.
+
+        `faults` sets faults, `flapping` starts or stops a named flapping fault, and `clone_from` clones the cluster's database
+        member.
         """
         if "clone_from" in request:
             self._operators[request["cluster"]].clone_from(request["clone_from"])
@@ -170,7 +172,7 @@ async def serve(config: dict[str, Any], control: Path) -> None:
 
 
 def main() -> None:
-    """Serve what the file says that the command line names."""
+    """Serve the region described by the JSON file in the first command-line argument."""
     file = Path(sys.argv[1])
     use_small_read_buffers()
     asyncio.run(serve(json.loads(file.read_text()), file.with_suffix(".sock")))

@@ -1,4 +1,4 @@
-"""Passes TCP connections on, each piece after a delay. Its arguments: `PORT:TARGET_PORT:SECONDS`. Stopping it cuts the paths."""
+"""A TCP proxy that adds latency. Each argument is a route, `PORT:TARGET_PORT:SECONDS`. Stopping the proxy cuts all its routes."""
 
 import asyncio
 import sys

@@ -1,4 +1,4 @@
-"""Loads and checks the lab's scenario files: YAML with steps and the expected end."""
+"""Loads and validates the lab's scenario files: YAML with steps and the expected final state."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field

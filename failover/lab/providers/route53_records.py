@@ -1,5 +1,6 @@
-"""Record sets of the Route 53 stand-in, and its rules for change batches: all changes are applied, or none with every
-reason.
+"""Record sets and change batches of the Route 53 fake.
+
+A batch is atomic: either all changes are applied, or the batch is refused with a list of all its problems.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -93,7 +94,7 @@ class RRSet:
 
     @classmethod
     def of(cls, row: Mapping[str, Any]) -> "RRSet":
-        """The record set of a dictionary in boto3's shape. Raises Invalid for fields that do not go together."""
+        """Build a record set from a dictionary in boto3's format. Raises InvalidChange for incompatible fields."""
         given = {"AliasTarget", "TTL", "ResourceRecords"} & row.keys()
         if given not in ({"AliasTarget"}, {"TTL", "ResourceRecords"}):
             raise InvalidChange(
@@ -197,7 +198,7 @@ class ChangeBatch:
         checks: Mapping[str, HealthCheck],
         protected: Collection[RecordKey] = (),
     ) -> dict[tuple[str, str, str], RRSet]:
-        """Apply the whole batch. Returns the new record sets; raises Invalid with every reason against it."""
+        """Apply the whole batch and return the new record sets. Raises InvalidChange, which lists every problem."""
         wrong: list[str] = []
         after = dict(rrsets)
         seen: set[tuple[str, tuple[str, str, str]]] = set()
@@ -243,7 +244,7 @@ class ChangeBatch:
 
 
 def parse_batch(body: bytes) -> ChangeBatch:
-    """Parse a ChangeResourceRecordSetsRequest. Raises Invalid if it is malformed or too large."""
+    """Parse a ChangeResourceRecordSetsRequest. Raises InvalidChange if the request is malformed or too large."""
     try:
         document = parse(body)
         changes = tuple(
@@ -320,7 +321,7 @@ def _target_problem(one: RRSet, after: Mapping[tuple[str, str, str], RRSet], hos
 
 
 def _group_problems(after: Mapping[tuple[str, str, str], RRSet], names: set[str]) -> list[str]:
-    """Problems among the record sets of one name: a CNAME beside other types, and members that do not go together."""
+    """Find conflicts within each DNS name: a CNAME next to other types, or incompatible routing records."""
     found = []
     by_name: dict[str, dict[str, list[RRSet]]] = {}
     for one in after.values():

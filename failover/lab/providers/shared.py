@@ -1,4 +1,4 @@
-"""Parts that both stand-ins use: their faults, a token bucket, and the name servers that publish their zone."""
+"""Parts that the DNS provider fakes share: injectable faults, a token bucket, and the name servers that serve a zone."""
 
 import asyncio
 from collections.abc import Iterable, Mapping
@@ -20,32 +20,32 @@ RecordKey = tuple[str, str]
 
 @dataclass(slots=True, kw_only=True)
 class ProviderFaults:
-    """Faults of a stand-in, all off at first.
+    """Faults to inject into a provider fake. All are off by default. N is the field's value.
 
-    * `down`: it closes connections without an answer.
-    * `hang`: it never answers.
-    * `garbage`: it answers 200 with a page that is not the API's.
-    * `errors`: it answers with a server error.
+    * `down`: the API closes connections without an answer.
+    * `hang`: the API never answers.
+    * `garbage`: the API answers 200 with an unrelated web page.
+    * `errors`: the API answers with a server error.
     * `untyped`, `empty`: lists lack the types or the values of record sets.
     * `denied`: the credentials may not change the zone.
     * `checks_denied`: the credentials may not use health checks.
-    * `reserved_hosts_refused` (Route 53): a health check may name no host below `.invalid`. AWS documents neither way.
-    * `us_east_1` (ARC): its endpoint in that region closes connections.
+    * `reserved_hosts_refused` (Route 53): health checks of hosts below `.invalid` are refused. AWS does not document this case.
+    * `us_east_1` (ARC): the endpoint in that region closes connections.
     * `expired`: the credentials have expired.
-    * `throttle`: so many requests are refused by the rate limit.
-    * `busy`: so many changes are refused because another one is in progress.
-    * `lose_answers`: so many changes are applied but not answered.
-    * `drop_changes`: so many changes are neither applied nor answered.
-    * `lose_changes`: so many changes are answered with an id, but never applied; the id is unknown afterwards.
+    * `throttle`: N requests are refused by the rate limit.
+    * `busy`: N changes are refused because another one is in progress.
+    * `lose_answers`: N changes are applied but not answered.
+    * `drop_changes`: N changes are neither applied nor answered.
+    * `lose_changes`: N changes are answered with an id, but never applied; the id is unknown afterwards.
     * `frozen`: accepted changes never reach the name servers.
-    * `strand`: so many accepted changes reach the name servers only with a later change.
+    * `strand`: N accepted changes reach the name servers only with a later change.
 
-    These break a rule on which the adapters rely, so that `dns selftest` has something to find:
+    These faults break a rule on which the adapters rely, so that `dns selftest` has something to find:
 
-    * `lax_weights`: a deletion matches addresses whatever their weights and values are; moto overlooks the weights.
-    * `lax_fences`: a deletion matches a TXT record whatever its text is.
-    * `lax_batches` (Route 53): of a refused batch, the names that are not in conflict are changed all the same.
-    * `lax_answers` (Route 53): members of weight 0, and those whose health check fails, are answered like any other.
+    * `lax_weights`: a deletion matches address records regardless of weights and values; moto ignores the weights.
+    * `lax_fences`: a deletion matches a TXT record regardless of its text.
+    * `lax_batches` (Route 53): a refused batch still changes the DNS names that are not in conflict.
+    * `lax_answers` (Route 53): routing records with weight 0 or a failing health check are still served.
     """
 
     down: bool = False
@@ -72,17 +72,17 @@ class ProviderFaults:
     lax_answers: bool = False
 
     def overlooks(self, kind: str) -> bool:
-        """True if the deletion of a record of this type is not compared with it."""
+        """True if a deletion of this record type succeeds without matching the stored record."""
         return self.lax_fences if kind == "TXT" else self.lax_weights
 
     def strands(self) -> bool:
-        """True if the fault `strand` applies to the present change, which then counts."""
+        """True if the fault `strand` applies to the current change. Decrements the fault's counter."""
         stranded = self.strand > 0
         self.strand -= stranded
         return stranded
 
     def loses(self) -> bool:
-        """True if the fault `lose_changes` applies to the present change, which then counts."""
+        """True if the fault `lose_changes` applies to the current change. Decrements the fault's counter."""
         lost = self.lose_changes > 0
         self.lose_changes -= lost
         return lost
@@ -117,13 +117,13 @@ class ServedRecords:
 
 
 def region_distance(region: str, asker_region: str) -> tuple[int, str]:
-    """Orders a cloud's regions: the more leading words one shares with the asker's region, the nearer it is."""
+    """Sort key for cloud regions: the more leading words a region's name shares with the DNS client's region, the nearer it is."""
     words = zip(region.split("-"), asker_region.split("-"), strict=False)
     return -len(list(takewhile(lambda pair: pair[0] == pair[1], words))), region
 
 
 class ZoneServers:
-    """The authoritative name servers of a stand-in's zone. Each serves a new version `lag_s` after it is published."""
+    """The authoritative name servers of a fake's zone. Each serves a new version `lag_s` after it is published."""
 
     def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0), lag_s: float = 0.0) -> None:
         self.apex = apex

@@ -1,6 +1,4 @@
-"""The base class of the stand-ins: an HTTP API on loopback with a rate limit and faults, and the name servers behind
-it.
-"""
+"""`StandIn`, the base class of the provider fakes: an HTTP API on loopback with a rate limit, faults and name servers."""
 
 import asyncio
 import math
@@ -16,9 +14,9 @@ BODY_MAX = 2**24
 
 
 class StandIn(ABC):
-    """A stand-in for a DNS provider.
+    """A fake DNS provider.
 
-    `port`: of its API, once started. `requests`: number of requests so far. `faults`: its active faults.
+    `port`: the API's port, once started. `requests`: number of requests so far. `faults`: the active faults.
     """
 
     def __init__(self, name_servers: ZoneServers, bucket: Bucket, mono: Callable[[], float]) -> None:

@@ -1,4 +1,4 @@
-"""The stand-in of each switch, by its provider's name."""
+"""The fakes of global load balancers and routing controls (`switches`), by provider name."""
 
 from failover.lab.providers.arc import ArcFake
 from failover.lab.providers.cloudflare_lb import CloudflareLBFake

@@ -1,4 +1,8 @@
-"""The base class of the stand-ins of switches. Their name servers answer with the members that get clients."""
+"""The base class for fakes of global load balancers and routing controls (`switches`).
+
+A `member` is a pool, endpoint or routing control. A fake's name servers return the addresses of the members that receive
+traffic.
+"""
 
 import time
 from abc import abstractmethod
@@ -18,7 +22,7 @@ Row = dict[str, Any]
 
 
 class MemberSetup(NamedTuple):
-    """A member as its owner sets it up."""
+    """A pool, endpoint or routing control, as its owner configures it."""
 
     name: str
     address: str
@@ -26,9 +30,13 @@ class MemberSetup(NamedTuple):
 
 
 class SwitchFake(StandIn):
-    """`held`: by DNS name, the vendor's objects. `changes`: how many were made. `page_size`: of lists.
+    """A fake global load balancer or routing control service.
 
-    `fail_after`: so many changes are made and then answered with a server error. `after_change`: called after each.
+    * `held`: the vendor's objects, by DNS name.
+    * `changes`: the number of changes made.
+    * `page_size`: items per page of a list.
+    * `fail_after`: this many changes are applied and then answered with a server error.
+    * `after_change`: called after each change.
     """
 
     def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0)) -> None:
@@ -40,7 +48,7 @@ class SwitchFake(StandIn):
     @staticmethod
     @abstractmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:
-        """The objects of a name whose members share its clients, with the key `name`."""
+        """Build the vendor's objects for a DNS name whose traffic is shared among `places`. The row includes the key `name`."""
 
     @staticmethod
     @abstractmethod
@@ -49,20 +57,20 @@ class SwitchFake(StandIn):
 
     @abstractmethod
     def served(self, name: str) -> list[str]:
-        """The addresses that get the clients of a name."""
+        """The addresses that receive the traffic of a DNS name."""
 
     @abstractmethod
     def credentials(self) -> str:
         """The text of a credentials file."""
 
     def write_credentials(self, path: Path) -> Path:
-        """Write it, readable by its owner only."""
+        """Write the credentials file, readable by its owner only."""
         path.touch(mode=0o600)
         path.write_text(self.credentials())
         return path
 
     def put(self, *rows: Row) -> None:
-        """Set names up, as their owner would."""
+        """Create or replace the objects of DNS names, as their owner would."""
         self.held |= {row["name"]: deepcopy(row) for row in rows}
         self.publish()
 

@@ -1,4 +1,4 @@
-"""The base class of the stand-ins of Cloudflare DNS and Azure DNS: one zone behind a bearer token."""
+"""The base class of the Cloudflare DNS and Azure DNS fakes: one zone, whose API needs a bearer token."""
 
 import secrets
 import time

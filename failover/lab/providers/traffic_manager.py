@@ -19,10 +19,10 @@ KINDS = {one[0].lower() + one[1:]: one for one in ("ExternalEndpoints", "AzureEn
 
 
 class TrafficManagerFake(SwitchFake):
-    """A row has the `profile`. The API knows that of the first name.
+    """A fake Traffic Manager. Each row has a `profile`, but the API serves only the profile of the first DNS name.
 
-    `busy`: so many changes are refused with 409, because another one of the profile is under way. `monitored`: by name, the monitor
-    status that an endpoint gets when it is enabled, if that is not Online.
+    * `busy`: this many changes are refused with 409, because another change of the profile is in progress.
+    * `monitored`: by endpoint name, the monitor status after the endpoint is enabled. The default is Online.
     """
 
     busy = 0

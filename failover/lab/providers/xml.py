@@ -1,4 +1,4 @@
-"""The XML that the Route 53 stand-in reads and writes."""
+"""Parse and write the XML of the Route 53 API, for the Route 53 fake."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -38,7 +38,7 @@ def element(name: str, text: object = None, **children: object) -> str:
 
 
 def from_xml(node: ElementTree.Element) -> Any:
-    """The value of an element in boto3's shape. Raises ValueError for a number that is none."""
+    """The value of an element in boto3's format. Raises ValueError for an invalid number."""
     if node.tag in _ITEM_OF_LIST:
         return [from_xml(child) for child in node]
     if len(node):

@@ -1,4 +1,4 @@
-"""Plays HorizontalPodAutoscalers under a demand that rises and falls: each follows the clients that its cluster gets."""
+"""Simulates HorizontalPodAutoscalers under rising and falling load. Each scales with its cluster's share of the traffic."""
 
 from collections import defaultdict, deque
 from math import ceil, sin
@@ -11,14 +11,14 @@ from failover.model.ids import ClusterName
 EVERY_S = 15.0
 """Kubernetes' own period."""
 STABILIZATION = 8
-"""Periods for which a higher recommendation keeps its replicas: two minutes, for Kubernetes' five."""
+"""The scale-down stabilization window in periods: two minutes, where Kubernetes uses five."""
 RISE, PERIOD_S = 0.25, 40.0
 """The demand rises to a quarter above its first value, and falls back, about every four minutes."""
 MANAGER = "horizontal-pod-autoscaler"
 
 
 async def autoscale(world: TrueState) -> None:
-    """Never ends. An autoscaler leaves a workload at 0 replicas alone. Clients do not become fewer when a workload is deleted."""
+    """Run the autoscalers forever. Workloads at 0 replicas are left alone. Deleting a workload does not reduce the total load."""
     recent: defaultdict[ClusterName, deque[int]] = defaultdict(lambda: deque(maxlen=STABILIZATION))
     demand = sum(world.first_replicas(name, API) for name in world.clusters)
     while True:

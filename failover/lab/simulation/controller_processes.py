@@ -46,7 +46,7 @@ class ProcessClock:
 
 @dataclass(eq=False)
 class SimProcess:
-    """A controller process. `holder` is its name in leases and in the log. `vantage`: its own."""
+    """A controller process. `holder` is its name in leases and in the log. `vantage` names its built-in vantage."""
 
     holder: str
     clock: ProcessClock

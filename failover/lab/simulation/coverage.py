@@ -1,6 +1,6 @@
 """Checks that a sweep of 1,000 seeds exercised every fault, verdict, refusal, oracle and step often enough.
 
-Refusals that correct code never reaches are exempt; the tables here give the reason for each.
+A `mark` is the minimum count. Refusals that correct code never reaches are exempt; the tables here give the reason for each.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -94,7 +94,7 @@ TOO_LONG = {
     "I4 OnlyAfterTenBadMinutes": "seeds are shorter than ten minutes; `make disasters` plays it",
     "I54 DrillsEndAtHome": "the seeds with drills have a range of their own",
 }
-"""Oracles that no ordinary seed meets."""
+"""Oracles that no ordinary seed exercises."""
 DATABASE_SEEDS_MIN, DATABASE_SEEDS_FOR_RULES = 30, 200
 OF_DATABASES = ("starts-empty", "writer-answers", "copy-behind")
 """Rules that only seeds with a database reach."""
@@ -114,11 +114,11 @@ COMPARED = {
     "I44 RestingDivision": 2.0,
     "I44 AutoscalersAreAsBefore": 0.025,
 }
-"""Comparisons for each seed that these oracles must really make, in sweeps of `COMPARING_SEEDS` or more. Each excuses some workloads."""
+"""Minimum comparisons per seed, in sweeps of `COMPARING_SEEDS` or more. Needed because these oracles skip some workloads."""
 
 
 def compared_too_seldom(seeds: int, checks: Mapping[str, int]) -> Iterator[str]:
-    """Yield the oracles that excused too much, with their counts."""
+    """Yield the oracles that made too few comparisons, with their counts."""
     for label, each in COMPARED.items() if seeds >= COMPARING_SEEDS else ():
         yield from _missing("oracle", [label], checks, int(each * seeds))
 
@@ -152,7 +152,7 @@ def below_the_mark(
 def databases_below_the_mark(
     seeds: int, refusals: Mapping[str, int], steps: Mapping[str, int], checks: Mapping[str, int]
 ) -> Iterator[str]:
-    """Yield what so many seeds with a database should have exercised, and never did."""
+    """Yield the oracles, steps and refusals that this many database seeds should have exercised, but never did."""
     if seeds >= DATABASE_SEEDS_MIN:
         yield from _missing("oracle", (one.label() for one in DATABASES), checks, 1)
         yield from _missing("step", DATABASE_STEPS, steps, 1)

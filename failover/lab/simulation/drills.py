@@ -18,7 +18,7 @@ async def keep_drilling(world: SimulatedWorld, dice: Random, until: float) -> No
 
 
 async def play_one_drill(world: SimulatedWorld) -> None:
-    """In the fleet that has settled."""
+    """Run one drill to its end, after the fleet has settled."""
     await world.command("drill-run")
     await end_of_drill(world)
 

@@ -1,4 +1,4 @@
-"""Simulated operators follow each command to its end, and work out its result with the function that the command line uses."""
+"""Follows each simulated operator's command to its end, and computes the result with the same function as the CLI."""
 
 from failover.execution.runs.fold import fold
 from failover.execution.runs.outcome import outcome_of

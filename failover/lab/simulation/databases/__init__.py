@@ -1,1 +1,1 @@
-"""The worlds with a database: their policy, the twin's truth, the driver of one controller, and what people do about it."""
+"""Simulations that include a database: the policy, the fake database's state, a controller's driver, faults and operators."""

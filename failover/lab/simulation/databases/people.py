@@ -1,4 +1,4 @@
-"""Simulates people on call for a database: they type the commands of `status`, and clone a member where it says so."""
+"""Simulates a database's on-call operators, who run the commands that `status` suggests and clone database members when told to."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -10,7 +10,7 @@ from failover.status.conditions import conditions_of
 
 
 def request_of(words: list[str]) -> dict[str, Any]:
-    """The fields of the request for a `failover database` command; none for one that only looks."""
+    """The request fields for a `failover database` command. Empty for a read-only command."""
     match words:
         case ["database", "switch" | "promote" | "rejoin" as verb, name, _, cluster, *_]:
             kind = "rejoin" if verb == "rejoin" else "switch"
@@ -26,7 +26,7 @@ def conditions_now(world: SimulatedWorld) -> tuple[Condition, ...]:
 
 
 def clone_by_hand(world: SimulatedWorld, cluster: ClusterName) -> None:
-    """From the member that `status` names as the writer, if it runs."""
+    """Clone this cluster's database member from the writer that `status` names, if that writer is running."""
     database, controller = world.database, world.acting.controller if world.acting is not None else None
     if database is None or controller is None:
         return
@@ -41,7 +41,7 @@ def clone_by_hand(world: SimulatedWorld, cluster: ClusterName) -> None:
 
 
 def mend_copies(world: SimulatedWorld, conditions: Iterable[Condition]) -> None:
-    """Clones each member of which a condition without a command says that it does not replicate, or cannot be fenced."""
+    """Clone each database member that a condition reports as not replicating or impossible to fence, if it suggests no command."""
     for one in conditions:
         if one.code in ("copy-diverged", "copy-behind", "two-writers") and not one.commands:
             for name in world.clusters:

@@ -1,4 +1,4 @@
-"""Draws the database of a seed, and the way in which the applications use it."""
+"""Adds a random database to a seed's policy, and chooses how the applications use the database."""
 
 from dataclasses import replace
 from random import Random
@@ -13,7 +13,7 @@ AFTER_S = 30.0
 
 
 def with_database(policy: Policy, seed: int) -> Policy:
-    """`shop` uses the database, mostly beside its writer. In some seeds `ledger` shares it."""
+    """Return the policy with a database that `shop` uses, usually with `beside`. In some seeds `ledger` uses the database too."""
     dice = Random(f"database/{seed}")  # noqa: S311 - reproducible, not secret
     driver = dice.choices((Driver.CLOUDNATIVE_PG, Driver.PATRONI), (3, 1))[0]
     promote = dice.choices(tuple(Promote), (2, 3, 4))[0]

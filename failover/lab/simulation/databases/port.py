@@ -1,4 +1,4 @@
-"""The database's driver as one controller process reaches it: through the API server of each member's cluster."""
+"""The simulated database driver of one controller process. It reaches each database member through its cluster's API server."""
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.controller_processes import SimProcess
@@ -13,7 +13,9 @@ from failover.model.permit import Permit
 from failover.model.replication import Look
 
 ROLE = "role"
-"""The kind of `trace.Applied` for a change of a role. It is noted just before the change, which `after` holds."""
+"""The `trace.Applied` kind for a database role change. The event is recorded just before the change, and has the change in
+`after`.
+"""
 
 
 class SimDriver(TwinDriver):

@@ -1,4 +1,4 @@
-"""Draws the faults of a seed with a database."""
+"""Chooses random faults, and their times, for a seed with a database."""
 
 from collections.abc import Iterator, Sequence
 from random import Random
@@ -14,7 +14,7 @@ OTHERS = (
     "one-controller-cut-off", "two-controllers", "clock-forward", "clock-back", "disk-io-error", "disk-fsync-error", "pods-slow",
     "pause", "abort", "approve", "drain-by-hand", "evacuate-by-hand", "evacuate-with-overrides", "failback-without-patience",
 )  # fmt: skip
-"""The faults of all seeds that can get in the way of a writer's move."""
+"""The general faults that can disturb a database switchover or failover."""
 SILENT = ("writers-region-killed", "writers-region-cut-off")
 """Drawn twice as often: few of them end in a promotion."""
 LASTING_SHARE, PAGED_SHARE = 0.35, 0.4
@@ -23,7 +23,10 @@ LASTING_SHARE, PAGED_SHARE = 0.35, 0.4
 def database_faults(
     dice: Random, rotation: int, only: Sequence[str]
 ) -> Iterator[tuple[str, float, float, bool]]:
-    """Yields fault, start, duration, and whether it lasts. The writer has to move up to three times, and trouble gathers around that."""
+    """Yield (fault, start, duration, whether the fault is lasting).
+
+    The writer has to move up to three times, and the other faults start near those moves.
+    """
     own = faults_of(TROUBLE)
     losses = [name for name in only if FAULTS[name].area == LOSS] or [*faults_of(LOSS), *SILENT]
     starts = [dice.uniform(35.0, 60.0), *(dice.uniform(70.0, 160.0) for _ in range(dice.randint(0, 2)))]

@@ -1,4 +1,4 @@
-"""The database of a simulated fleet: the twin, tied to the faults of its clusters, with the history that oracles need."""
+"""The actual state of a simulated fleet's database: a fake that follows its clusters' faults and keeps a history for the oracles."""
 
 from random import Random
 from typing import NamedTuple
@@ -26,7 +26,11 @@ class Roles(NamedTuple):
 
 
 class SimDatabase(DatabaseWorld):
-    """`trouble`: by cluster and one of `SWITCHES`, "cut", "late_s", or "survives": its cluster only looks dead."""
+    """The fake database of a simulated fleet.
+
+    `trouble` holds the active faults by (cluster, fault). A fault is one of `SWITCHES`, "cut", "late_s", or "survives", which
+    keeps the database member running while its cluster looks dead.
+    """
 
     def __init__(
         self, policy: Policy, clock: Clock, dead: Layers, clusters: dict[ClusterName, SimCluster]
@@ -38,21 +42,21 @@ class SimDatabase(DatabaseWorld):
         self._home = {name for name in region_of if region_of[name] == region_of[self.database.clusters[0]]}
         self.trouble = Layers()
         self.writer = self.database.clusters[0]
-        """The member whose writes count: the first one, then each whose promotion by a controller has taken effect."""
+        """The legitimate writer: initially the first database member, then the latest whose promotion by a controller took effect."""
         self.tenure = 0
         """Counts the changes of `writer`."""
         self.strays: set[ClusterName] = set()
-        """Members that somebody has promoted behind the controllers' backs."""
+        """Database members that somebody promoted without the controllers."""
         self.history: dict[ClusterName, list[tuple[float, Roles]]] = {name: [] for name in self.members}
         """By member: each state, with the last time at which it held."""
         self.follow_fleet()
 
     def begins_in(self, cluster: str, ref: object) -> bool:
-        """An application beside the writer begins in its region."""
+        """True if the workload initially runs in this cluster. An application with `beside` starts only in the writer's region."""
         return ref != WEB or not self.beside or cluster in self._home
 
     def install(self, seed: int, zones: dict[ZoneName, SimZone]) -> None:
-        """Writes the writer's name. In half of the seeds the single writer of `ledger` gets a volume claim."""
+        """Create the writer's DNS record. In half of the seeds, give the single writer of `ledger` a volume claim."""
         if self.database.dns is not None:
             zones[ZONE].set_records(self.database.dns.leading_to(self.database.members[0]))
         if Random(f"claims/{seed}").random() < CLAIMS_SHARE:  # noqa: S311 - reproducible, not secret
@@ -60,7 +64,7 @@ class SimDatabase(DatabaseWorld):
                 cluster.workloads[BOOKS].claims = ("books",)
 
     def follow_fleet(self) -> None:
-        """Catches up with the clock under the old faults, then takes over the present ones."""
+        """Advance the database to the current time under the previous faults, then apply the fleet's current faults."""
         self.advance()
         for name, member in self.members.items():
             faults, ran = member.faults, member.runs
@@ -82,12 +86,12 @@ class SimDatabase(DatabaseWorld):
         return [roles for until, roles in self.history[cluster] if until >= since]
 
     def may_write(self, cluster: ClusterName) -> bool:
-        """Whether it takes writes, or would as soon as it ran."""
+        """True if this cluster's database member accepts writes, or would as soon as it ran."""
         member = self.members[cluster]
         return MemberRole.WRITER in (member.role, member.configured)
 
     def first_missing(self, cluster: ClusterName, of: ClusterName) -> Write | None:
-        """The earliest acknowledged write of the member `of` that this one lacks."""
+        """The earliest acknowledged write that the database member in `of` has and the member in `cluster` lacks."""
         own, other = self.members[cluster].log, self.members[of].log
         shared = min(len(own), len(other))
         while shared and own[shared - 1] is not other[shared - 1]:
