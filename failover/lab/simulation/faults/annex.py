@@ -1,6 +1,7 @@
-"""People give the application a second namespace and prune it again, while others put objects there or hold ours.
+"""Faults during the prune of a second namespace, called the `annex`.
 
-Only fleets with manifests play these faults.
+Operators add the namespace to the application and then prune it. Meanwhile, other clients create objects there or block the
+deletion of managed objects. Only fleets with manifests use these faults.
 """
 
 import asyncio
@@ -25,7 +26,10 @@ FINALIZER = "example.com/cleanup"
 
 @fault("others-in-our-namespace", "manifests", drawn=False)
 def others_in_our_namespace(world: SimulatedWorld) -> None:
-    """Others put objects into a namespace of ours, before people prune it or right after they have seen the plan."""
+    """Other clients create objects in a managed namespace that is being pruned.
+
+    This happens before the prune, or right after the operators have seen its plan.
+    """
     dice = Random(world.random.random())  # noqa: S311 - reproducible, not secret
     late = dice.random() < 0.3
 
@@ -38,7 +42,10 @@ def others_in_our_namespace(world: SimulatedWorld) -> None:
 
 @fault("deletion-held", "manifests", longest_s=100, drawn=False)
 def deletion_held(world: SimulatedWorld) -> Undo:
-    """A finalizer holds an object that people prune, or a webhook refuses its deletion. They prune again afterwards."""
+    """A finalizer or webhook blocks the deletion of a pruned object.
+
+    Operators prune again afterwards.
+    """
     dice = Random(world.random.random())  # noqa: S311 - reproducible, not secret
     held: list[SimCluster] = []
     over: list[bool] = []
@@ -68,7 +75,7 @@ def deletion_held(world: SimulatedWorld) -> Undo:
 def _build_and_prune(
     world: SimulatedWorld, *, before: Callable[[], None] | None, during: Callable[[], None] | None = None
 ) -> None:
-    """`before` happens once the annex is out of the manifests again, `during` once its prune has begun."""
+    """Deploy the annex, remove it from the manifests, call `before`, start the prune, and call `during`."""
     folder = folder_of(world)
 
     async def story() -> None:
@@ -154,4 +161,6 @@ _STRANGERS: tuple[Callable[[SimCluster, str], object], ...] = (
         cluster, "", "secrets", _owned_by(f"{name}-{cluster.disturbed_at}", _notes(cluster)), foreign=False
     ),
 )
-"""Ways to put an object into the annex. Only the last one may be deleted: it belongs to ours alone, and holds no data."""
+"""Ways to create an object in the annex. Only the last object may be deleted: it holds no data, and its only owner is a managed
+object.
+"""

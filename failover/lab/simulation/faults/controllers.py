@@ -1,4 +1,4 @@
-"""Faults of controllers: killed, frozen, several at once, clock jumps, and failures of disk and database."""
+"""Faults of controllers: killed, frozen, several at once, clock jumps, and failures of the disk or state store."""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -33,7 +33,7 @@ async def kill_active_controller(world: SimulatedWorld) -> None:
 
 @fault("controller-killed-and-away", "controller", longest_s=40)
 async def controller_killed_and_away(world: SimulatedWorld) -> Undo:
-    """The active controller dies, and no other starts for a while."""
+    """The leader dies, and no other controller starts for a while."""
     await kill_active_controller(world)
     return world.revive
 
@@ -121,7 +121,10 @@ def controller_frozen(world: SimulatedWorld) -> Undo:
 
 @fault("controller-frozen-and-succeeded", "controller", longest_s=90)
 def controller_frozen_and_succeeded(world: SimulatedWorld) -> Undo:
-    """The active controller is frozen for longer than its lease. Another takes over, and the first wakes up later."""
+    """The leader is frozen for longer than its lease.
+
+    Another controller takes over, and the former leader resumes later.
+    """
     undo = freeze_or_skip(world)
     world.boot()
     return undo
@@ -149,7 +152,7 @@ def controller_frozen_before_it_sends(world: SimulatedWorld) -> Undo:
 
 @fault("controller-frozen-for-minutes", "controller")
 def controller_frozen_for_minutes(world: SimulatedWorld) -> None:
-    """The active controller is frozen for 40 s or ten minutes, and no other takes over."""
+    """The leader is frozen for 40 s or ten minutes, and no other controller takes over."""
     asyncio.get_running_loop().call_later(
         world.random.choice((40.0, 40.0, 40.0, 600.0)), freeze_or_skip(world)
     )
@@ -186,7 +189,7 @@ def clock_back(world: SimulatedWorld) -> None:
 
 @fault("disk-full", "disk", longest_s=45)
 def disk_full(world: SimulatedWorld) -> Undo:
-    """Another process fills the disk. The journal goes on in its reserve."""
+    """Another process fills the disk, and the journal continues in its reserved space."""
     return world.attribute_overrides.set(world.disk, "full", True)
 
 

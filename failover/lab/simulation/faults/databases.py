@@ -1,4 +1,8 @@
-"""Faults of a database, as real ones were seen to have them, and what people do to it. Only seeds with a database draw them."""
+"""Database faults observed in real databases, and operator actions. Only seeds with a database use them.
+
+A `loss` forces the writer to move; `trouble` is any other fault. A `move` is a switchover or failover, and a `copy` is a
+standby database.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -22,7 +26,7 @@ from .registry import Begin, NoEffect, combine_undos, fault, undo_by_cancelling
 
 LOSS, TROUBLE = "database loss", "database"
 POINTS_MAX = 16
-"""A switch has about so many journal entries and changes from its first change of a role on."""
+"""The approximate number of journal entries and changes in a switchover, counted from its first role change."""
 
 
 def loss(name: str, *, lasting: bool = False) -> Callable[[Begin], Begin]:
@@ -78,14 +82,17 @@ def writers_region_killed(world: SimulatedWorld) -> Undo:
 
 @loss("writers-region-cut-off")
 def writers_region_cut_off(world: SimulatedWorld) -> Undo:
-    """From outside it looks dead, and its writer goes on taking writes."""
+    """The writer's region looks dead from outside, but the writer still accepts writes."""
     inside = switch_on(world, database_of(world).writer, "survives")
     return combine_undos(kill_clusters(world, writers_region(world), Outcome.TIMEOUT), inside)
 
 
 @loss("writer-crashes-with-its-clients")
 def writer_crashes_with_its_clients(world: SimulatedWorld) -> Undo:
-    """Its API server answers, so it can be fenced."""
+    """The writer crashes, and its region's endpoints fail.
+
+    The API server still answers, so the writer can be fenced.
+    """
     paths = [break_path(world, ("data", name), Outcome.SERVER_ERROR) for name in writers_region(world)]
     return combine_undos(switch_on(world, database_of(world).writer, "crashed"), *paths)
 
@@ -150,7 +157,10 @@ def nobody_writes(world: SimulatedWorld) -> Undo:
 
 @trouble("failover-inside-the-writer", 25)
 def failover_inside_the_writer(world: SimulatedWorld) -> Undo:
-    """Its other instance takes over. It may lack the last records, which forks the log under the copies."""
+    """Another instance in the writer's cluster takes over.
+
+    That instance may lack the last log records, so its log can diverge from the standby databases.
+    """
     database = database_of(world)
     name, loses = database.writer, world.random.choice((0, 4))
     database.members[name].instances = 2
@@ -199,7 +209,7 @@ def point_of_a_move(number: int) -> Callable[[trace.Event], bool]:
 
 
 def at_a_point(world: SimulatedWorld, act: Callable[[], Undo | None]) -> Undo:
-    """Does something at a random point of the next move, and undoes it with the fault's end."""
+    """Call `act` at a random point of the writer's next move, and undo its effect when the fault ends."""
     matches, undos = point_of_a_move(world.random.randrange(POINTS_MAX // 2)), list[Undo | None]()
 
     def watch(event: trace.Event) -> None:
@@ -222,7 +232,7 @@ def controller_killed_in_a_move(world: SimulatedWorld) -> Undo:
 
 @trouble("controller-frozen-in-a-move", 150)
 def controller_frozen_in_a_move(world: SimulatedWorld) -> Undo:
-    """Another one takes over."""
+    """The leader freezes while moving the writer, and another controller takes over."""
 
     async def succeed(process: SimProcess) -> None:
         world.note(trace.ControllerEvent(at=world.mono, holder=process.holder, what="frozen"))
@@ -297,7 +307,10 @@ def rejoin_by_hand(world: SimulatedWorld) -> None:
 
 @trouble("person-answers-pages", 150)
 def person_answers_pages(world: SimulatedWorld) -> Undo:
-    """Types the database's commands as `status` offers them, and clones an old writer where the driver cannot."""
+    """An operator runs the database commands that `status` suggests.
+
+    The operator also clones a former writer if the driver cannot.
+    """
     database_of(world)
     every_s = world.random.uniform(5.0, 30.0)
 

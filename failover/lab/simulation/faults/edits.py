@@ -1,4 +1,4 @@
-"""People change the fleet on purpose, at any moment: they edit placements and names, scale by hand, sync, and press Ctrl-C."""
+"""Deliberate operator changes at random times: editing placements and DNS names, scaling by hand, syncing, and pressing Ctrl-C."""
 
 import asyncio
 
@@ -16,14 +16,20 @@ from .registry import NoEffect, fault
 
 @fault("name-edited", "edits", longest_s=150, drawn=False)
 async def name_edited(world: SimulatedWorld) -> Undo:
-    """A cluster leaves the clusters of a DNS name. Half of the time it comes back."""
+    """A policy edit removes a cluster from a DNS name.
+
+    Half of the time the edit is reverted.
+    """
     undo = await _take_out(world, world.unnamed, world.random.choice(world.policy.applications).name)
     return undo if world.random.random() < 0.5 else lambda: None
 
 
 @fault("placement-edited", "edits", longest_s=150, drawn=False)
 async def placement_edited(world: SimulatedWorld) -> Undo:
-    """A cluster leaves the placement of `shop`, and so its name, until people notice their mistake."""
+    """A policy edit removes a cluster from the placement and DNS name of `shop`.
+
+    Operators later notice the mistake and revert it.
+    """
     return await _take_out(world, world.unplaced, SHOP)
 
 
@@ -48,7 +54,7 @@ async def _take_out(
 
 @fault("scaled-by-hand", "edits", drawn=False)
 def scaled_by_hand(world: SimulatedWorld) -> None:
-    """Somebody adds a replica with kubectl, where there is room."""
+    """Somebody adds a replica with kubectl, in a cluster with free capacity."""
     cluster = world.clusters[random_cluster(world)]
     ref = world.random.choice(sorted(MAIN_WORKLOADS.values(), key=str))
     crowded = BATCH in cluster.workloads

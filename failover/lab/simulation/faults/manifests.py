@@ -1,6 +1,6 @@
-"""What people, other tools and admission webhooks do to the objects of an application that is deployed.
+"""Faults in which operators, other tools and admission webhooks interfere with a deployed application's objects.
 
-Only fleets with manifests play these faults. They have a schedule of their own, so that all other fleets stay as they are.
+Only fleets with manifests use these faults. They have a separate schedule, so they do not affect the other fleets.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ def folder_of(world: SimulatedWorld) -> ManifestFolder:
 
 
 def deploy(world: SimulatedWorld, *overrides: str) -> None:
-    """Somebody deploys what the folder holds, and does not wait for the end."""
+    """Start a deploy of the folder's current manifests, without waiting for it to finish."""
     send_command(
         world,
         "start",
@@ -52,7 +52,10 @@ def deploy(world: SimulatedWorld, *overrides: str) -> None:
 
 
 def deploy_later(world: SimulatedWorld, *overrides: str) -> Undo:
-    """People repair what is broken with a deploy. They repeat it until a controller accepts it, and if an incident ends it."""
+    """Return an undo function that repairs the damage with a deploy.
+
+    The deploy is repeated until a controller accepts it, and again if an incident aborts it.
+    """
     request = {"kind": "deploy", "applications": [SHOP], "reason": "repair", "overrides": list(overrides)}
 
     async def repair() -> None:
@@ -80,7 +83,7 @@ def clusters_with(world: SimulatedWorld, ref: ObjectRef) -> list[SimCluster]:
 
 
 def cluster_with(world: SimulatedWorld, ref: ObjectRef) -> SimCluster:
-    """One of them."""
+    """A random cluster from `clusters_with`."""
     return world.random.choice(clusters_with(world, ref))
 
 

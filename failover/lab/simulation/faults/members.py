@@ -1,4 +1,7 @@
-"""Faults of a steered name: its owner edits weights or applies the records again, and its provider falls back to members that are off."""
+"""Faults of a DNS name with `steer: true`, whose routing records (`members`) another tool owns.
+
+The owner edits weights or reapplies the records, or the provider falls back to disabled records.
+"""
 
 import asyncio
 from collections.abc import Collection
@@ -30,7 +33,7 @@ def _held(world: SimulatedWorld) -> RoutedName:
 
 
 def _write(world: SimulatedWorld, keys: Collection[tuple[str, str]]) -> None:
-    """The owner writes these records as they should be, in one change."""
+    """Write the owner's desired values of these records, in one change."""
     steered = _steered(world)
     records = [
         own if own.key in keys else one
@@ -48,7 +51,7 @@ def _write(world: SimulatedWorld, keys: Collection[tuple[str, str]]) -> None:
 
 
 def _edit_a_weight(world: SimulatedWorld, dice: Random) -> None:
-    """The new weight may be one that a failback has set too: see `SteeredName.taken_for_ours`."""
+    """Change a random weight as the owner. The new weight may equal one that a failback set: see `SteeredName.taken_for_ours`."""
     steered, held = _steered(world), _held(world).records
     identifier = dice.choice(sorted({one.identifier for one in steered.records if one.weight}))
     present = {one.weight for one in steered.records if one.identifier == identifier}
@@ -76,7 +79,10 @@ async def _apply_again(world: SimulatedWorld) -> None:
 
 @fault("owner-edits-a-weight", "members", drawn=False)
 def owner_edits_a_weight(world: SimulatedWorld) -> None:
-    """The owner gives a member another weight, whether it is off or on. A standby stays one."""
+    """The owner changes the weight of an enabled or disabled routing record.
+
+    A standby record keeps weight 0.
+    """
     if not _steered(world).is_weighted:
         raise NoEffect
     _edit_a_weight(world, world.random)
@@ -84,7 +90,7 @@ def owner_edits_a_weight(world: SimulatedWorld) -> None:
 
 @fault("owner-applies-again", "members", longest_s=170, drawn=False)
 def owner_applies_again(world: SimulatedWorld) -> Undo:
-    """Some time after a member was switched, the owner applies the records again."""
+    """The owner reapplies the routing records some time after failover changed one."""
     steered, after_s = _steered(world), world.random.choice((0.2, 3.0, 10.0, 30.0)) * world.random.random()
 
     async def wait_and_apply() -> None:
@@ -98,7 +104,10 @@ def owner_applies_again(world: SimulatedWorld) -> Undo:
 
 @fault("owner-writes-between-stages", "members", drawn=False)
 def owner_writes_between_stages(world: SimulatedWorld) -> None:
-    """While clients next return in stages, the owner edits a weight or applies the records again. It may come after all other faults."""
+    """The owner edits a weight or reapplies the records during the next staged failback.
+
+    This may happen after all other faults have ended.
+    """
     steered, dice = _steered(world), Random(world.random.random())  # noqa: S311 - reproducible, not secret
     if not steered.is_weighted:
         raise NoEffect
@@ -120,9 +129,9 @@ def owner_writes_between_stages(world: SimulatedWorld) -> None:
 
 @fault("provider-falls-back", "members", longest_s=170, drawn=False)
 def provider_falls_back(world: SimulatedWorld) -> Undo:
-    """The provider finds all members unhealthy but those of one region, so it answers with them also while they are off.
+    """The provider serves one region's routing records even while they are disabled.
 
-    Half of the time a person drains that region.
+    It does so because it finds all other records unhealthy. Half of the time an operator drains that region.
     """
     steered = _steered(world)
     region = world.random.choice(sorted({entry.region for entry in steered.clusters.values()}))

@@ -68,13 +68,13 @@ def names_throttle(world: SimulatedWorld) -> Undo:
 
 @fault("key-clock-skewed", "dns", longest_s=45)
 def key_clock_skewed(world: SimulatedWorld) -> Undo:
-    """The primary's clock is an hour off, so it refuses our signatures (BADTIME)."""
+    """The primary's clock is an hour off, so it refuses the controller's signatures (BADTIME)."""
     return set_primary_fault(world, "clock_offset_s", 3600.0)
 
 
 @fault("key-refused", "dns", longest_s=45)
 def key_refused(world: SimulatedWorld) -> Undo:
-    """The server no longer accepts our key (BADKEY, BADSIG)."""
+    """The server no longer accepts the controller's key (BADKEY, BADSIG)."""
     return set_primary_fault(world, "rejects_key", True)
 
 
@@ -95,7 +95,7 @@ def primary_dead(world: SimulatedWorld) -> Undo:
 
 
 def edit_by_hand(world: SimulatedWorld, values: Callable[[tuple[str, ...]], tuple[str, ...]]) -> None:
-    """A person changes the addresses of one of our names. `values`: makes the new ones from the old."""
+    """Change the addresses of a managed DNS name, as a person would. `values` computes the new addresses from the old."""
     zone = world.zones[ZONE]
     name = world.random.choice(("shop.example.test.", "ledger.example.test."))
     found = zone.current.record_sets.get((name, RecordType.A))
@@ -107,13 +107,16 @@ def edit_by_hand(world: SimulatedWorld, values: Callable[[tuple[str, ...]], tupl
 
 @fault("zone-edited-by-hand", "dns")
 def zone_edited_by_hand(world: SimulatedWorld) -> None:
-    """A person removes an address from one of our names."""
+    """A person removes an address from a managed DNS name."""
     edit_by_hand(world, lambda values: values[1:] or values)
 
 
 @fault("neighbour-record-edited", "dns")
 def neighbour_record_edited(world: SimulatedWorld) -> None:
-    """Someone changes a name that is not ours. It must stay as they left it."""
+    """Someone changes a DNS record that failover does not manage.
+
+    The controller must leave the record alone.
+    """
     world.zones[ZONE].set_records(
         RecordSet(
             name="mail.example.test.",

@@ -106,7 +106,7 @@ async def start_run(world: SimulatedWorld, kind: str, overrides: tuple[str, ...]
 
 @fault("failback-without-patience", "people", longest_s=120)
 def failback_without_patience(world: SimulatedWorld) -> Undo:
-    """An operator keeps asking for failback, however short a time the region has been back."""
+    """An operator keeps requesting failback, even if the region has only just recovered."""
     task = asyncio.ensure_future(fail_back_regions(world, 600.0, keep_trying=True))
     world.background_tasks.append(task)
     return undo_by_cancelling(task)

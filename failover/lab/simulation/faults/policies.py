@@ -76,9 +76,10 @@ async def remove_clusters(world: SimulatedWorld, names: Sequence[ClusterName]) -
 
 
 async def distribute_policy(world: SimulatedWorld) -> None:
-    """Put `full_policy`, without the clusters in `left_out`, in force in every running controller, as a new generation.
+    """Apply `full_policy`, without the clusters in `left_out`, to every running controller as a new generation.
 
-    A controller follows it even while its store is down, like the shipped daemon. Where policies are pushed, `keep_pushing` brings it.
+    Like the real daemon, a controller uses the new policy even while its store is down. In fleets whose policies are pushed,
+    `keep_pushing` delivers the policy.
     """
     world.policies += 1
     named = {entry.name for entry in world.full_policy.fleet.clusters} - set(world.left_out)
@@ -124,7 +125,7 @@ async def apply_policy(processes: Sequence[SimProcess], policy: Policy) -> None:
 
 
 def _loaded(text: str) -> tuple[tuple[Problem, ...], Policy | None]:
-    """The problems name no folder: it is another one each time, and the log must not be."""
+    """Load the text and return (problems, policy). Problems omit the temporary folder, to keep the log reproducible."""
     with tempfile.TemporaryDirectory(prefix="failover-simulation-") as folder:
         Path(folder, "policy.yaml").write_text(text, encoding="utf-8")
         source, policy = PolicySource(Path(folder)), None
