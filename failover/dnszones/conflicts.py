@@ -7,7 +7,7 @@ from failover.model.records import RecordSet, ZoneChange, ZoneState, label_of
 
 
 class Unexplained(Conflict):
-    """A precondition failed, and yet everything is as it was read: the difference has gone again, or there was none."""
+    """A precondition failed, although the records are now exactly as they were read."""
 
 
 def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetError:

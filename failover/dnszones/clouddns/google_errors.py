@@ -1,4 +1,4 @@
-"""Translates the errors of Google's client into ours, each with a sentence that says what to do."""
+"""Translates the errors of Google's client into TargetError, each with a message that says what to do."""
 
 import threading
 from typing import Any
@@ -42,9 +42,8 @@ def known_errors() -> tuple[type[Exception], ...]:
 def translate(
     error: Exception, *, where: str, target: str, sent_changes: bool, token_status: int = 0
 ) -> TargetError:
-    """Our error for one of the client's. `sent_changes`: the call could have changed something.
-
-    `token_status`: of the token service's answer during the call; 0 without one.
+    """The TargetError for a client error. `sent_changes`: the call could have changed something. `token_status`: the token
+    service's HTTP status during the call, or 0.
     """
     name, code = type(error).__name__, getattr(error, "code", None)
     if type(error).__module__.startswith("google.auth"):

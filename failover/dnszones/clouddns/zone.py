@@ -161,7 +161,7 @@ class CloudDNSZone(ProviderZone):
         return {"name": name, "type": "TXT", "ttl": ttl, "rrdatas": list(values)}
 
     def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
-        """All members of a type are items of one object."""
+        """Changes the weights of routing records. Cloud DNS keeps all records of a type as items of one object."""
         after = deepcopy(held.raw[0])
         for item, one in zip(after["routingPolicy"]["wrr"]["items"], held.routed, strict=True):
             if records.get(one.key, one).weight != one.weight:
@@ -278,7 +278,7 @@ def _records(item: Mapping[str, Any]) -> ProviderRecords:
 
 
 def _routed(item: Mapping[str, Any], kind: str, ttl: int) -> Iterator[RoutingRecord]:
-    """An item of a routing policy has no identifier: its addresses stand for one."""
+    """The routing records of a record set. Routing policy items have no identifier, so their addresses are used."""
     record, policy = partial(RoutingRecord, record_type=kind, ttl=ttl), item.get("routingPolicy")
     if policy is None:
         yield record(identifier="", targets=tuple(item.get("rrdatas", ())))

@@ -1,8 +1,10 @@
-"""Translates a change into one batch of Cloudflare's API, and keeps each record's attributes.
+"""Translates a change into one batch of Cloudflare's API, preserving each record's attributes.
 
-A record that stays is patched only if its TTL differs, and one whose value is replaced is patched. An address that goes leaves its
-attributes in the TXT record `_failover-kept.<name>`, which is deleted when the address returns. Its comment and tags become those
-of that record, so they stay out of public DNS. The note of a patched record has its id: the address returns into that record.
+A record is patched only if its TTL or value changes. The attributes of a removed address are saved in a "note": the TXT record
+`_failover-kept.<name>`, which is deleted when the address returns. The comment and tags become the note's own, so they stay out
+of public DNS.
+
+If the record was reused for another address (a "loan"), the note has its id, and the original address returns to that record.
 """
 
 import re
@@ -112,7 +114,7 @@ def _move(
 
 
 def _words(note: ApiRecord) -> list[str]:
-    """The mark of an address, its record's loan if it has one, and its switches."""
+    """The words of a note: the address's hash, the record's id if the record was reused, and its settings."""
     return str(note["content"]).strip('"').split(" ")
 
 
@@ -145,7 +147,7 @@ def _content(kind: str, value: str) -> ApiRecord:
 
 
 def _mark(salt: str, kind: str, value: str) -> str:
-    """Stands for a value in public DNS, where the origin of a proxied name must not show."""
+    """A salted hash of a value, because public DNS must not reveal the origin of a proxied name."""
     return sha256(f"{salt} {kind} {value}".encode()).hexdigest()[:32]
 
 

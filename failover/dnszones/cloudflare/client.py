@@ -1,4 +1,4 @@
-"""Requests to Cloudflare's API: the token, the limits, and its errors as ours. The SDK never repeats a request."""
+"""Sends authenticated requests to Cloudflare's API and translates failures into TargetError. SDK retries are off."""
 
 import os
 import ssl
@@ -74,7 +74,7 @@ class CloudflareClient(VendorClient):
         return sdk
 
     def _http(self, httpx: Any) -> Any:
-        """Plain HTTP, which a policy allows only to this machine, needs no authorities: it trusts none."""
+        """Builds the HTTP client. For plain HTTP, which the policy allows only to localhost, no CA is loaded."""
         plain = self._entry.endpoint.startswith("http://")
         try:
             return httpx.Client(

@@ -29,7 +29,7 @@ PAGE, PAGES_MAX = 5_000, 100
 BALANCERS_EVERY_S, BALANCERS_DENIED_S = 60.0, 900.0
 """Pauses between two lists of the zone's load balancers: usually, and after the token was refused."""
 BALANCERS_FRESH_S = 5.0
-"""The changes of many applications share one list."""
+"""How long changes reuse a list of load balancers, so that many applications share one request."""
 
 BALANCED = (
     "a Cloudflare load balancer of this name takes precedence over its records, so a change would move no client: "
@@ -38,7 +38,7 @@ BALANCED = (
 
 
 class CloudflareZone(RereadingZone):
-    """A proxied name has no TTL of its own, and its name servers answer with Cloudflare's addresses."""
+    """A Cloudflare zone. A proxied DNS name has no TTL of its own, and resolves to Cloudflare's addresses."""
 
     requests_per_s, burst = REQUESTS_PER_S, BURST
     direct_max = 1  # requests are scarce, and one page holds most zones
@@ -62,7 +62,7 @@ class CloudflareZone(RereadingZone):
         return records
 
     async def _read_balancers(self, *, urgent: bool) -> None:
-        """Never raises TargetError: the right to list them is optional, and their API must not stop a failover."""
+        """Lists the load balancers. Never raises TargetError: the permission is optional, and their API must not block a failover."""
         pause_s = BALANCERS_EVERY_S
         try:
             listed = await self._all(None, self._balancer_page, urgent=urgent)
@@ -78,7 +78,7 @@ class CloudflareZone(RereadingZone):
         self._balancers_due = self._mono() + pause_s
 
     def _balancer_page(self, number: int) -> Mapping[str, Any]:
-        """The SDK takes this list for a single page. Its answers may count pages all the same."""
+        """One page of load balancers. The SDK assumes a single page, but the API may paginate."""
         options = {"zone_id": self.entry.hosted_zone, "extra_query": {"page": number} if number > 1 else None}
         page = self._client.ask(lambda sdk: sdk.load_balancers.with_raw_response.list(**options))
         whole = {"total_count": len(page["result"]), "total_pages": 1}
@@ -87,7 +87,7 @@ class CloudflareZone(RereadingZone):
     async def _all(
         self, name: str | None, page_of: Callable[[int], Mapping[str, Any]], *, urgent: bool
     ) -> list[Mapping[str, Any]]:
-        """Pages go by position, so a change between two of them could hide a record: the count has to hold."""
+        """Reads all pages and checks the total count, because a change between two pages could hide a record."""
         found: dict[str, Mapping[str, Any]] = {}
         counts = set()
         for number in range(1, PAGES_MAX + 1):
@@ -144,7 +144,7 @@ class CloudflareZone(RereadingZone):
         return found
 
     def _ttl(self, key: RecordKey, held: Sequence[Mapping[str, Any]]) -> int:
-        """That of the records that are not proxied. Proxied ones have the policy's: no repair could change their own."""
+        """The lowest TTL of the unproxied records. If all are proxied, the policy's TTL, because no repair could change theirs."""
         named = self._listing.names.get(key)
         own = (seconds_of(one) for one in held if not one.get("proxied"))
         return min(own, default=named.ttl if named else AUTOMATIC_S)
@@ -240,7 +240,7 @@ class CloudflareZone(RereadingZone):
     # -- changing ------------------------------------------------------------------------------------------------------
 
     def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
-        """Also the remembered attributes, and the balancers unless they were just listed, or their last list has failed."""
+        """Also rereads the saved attributes, and the load balancers unless their last listing is fresh or failed."""
         if (
             not self._balancers_unknown
             and self._balancers_due - self._mono() < BALANCERS_EVERY_S - BALANCERS_FRESH_S
@@ -260,7 +260,7 @@ class CloudflareZone(RereadingZone):
             raise self._too_many(change, f"{count} records, and a batch holds {BATCH_MAX}")
 
     def _submit(self, delta: Delta) -> str:
-        """Cloudflare documents no code for an id that is gone. So each refusal counts as a conflict, until the zone is read."""
+        """Sends the batch. Cloudflare documents no code for a deleted id, so every refusal is a Conflict until the zone is reread."""
         batch = delta.additions[0] if delta.additions else batch_of(delta, {}, salt="")
         options = {"zone_id": self.entry.hosted_zone, "extra_body": batch}
         try:

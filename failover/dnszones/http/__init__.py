@@ -1,1 +1,1 @@
-"""What DNS providers with an HTTP API share."""
+"""Shared code for DNS providers with an HTTP API."""

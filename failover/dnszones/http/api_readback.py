@@ -1,4 +1,4 @@
-"""Reads a change back at a provider's API, for what no name server tells: weights, members, and whether it is still in progress."""
+"""Verifies a change through the provider's API, which shows what name servers cannot: weights, routing records and progress."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from enum import Enum
@@ -45,9 +45,9 @@ class ApiReadBack:
         self._answers.clear()
 
     async def answer(self, wanted: tuple[RecordSet, ...], *, alone: bool) -> tuple[ServerAnswer, ...]:
-        """An answer in the API's name while a change is in progress or the records differ; () once all is as wanted.
+        """The API's verification result while a change is in progress or the records differ; () once everything matches.
 
-        `alone`: no name server can be asked, so the API compares every record set, and also says that they match.
+        `alone`: no name server can be queried, so every record set is compared and a match is reported too.
         """
         question, now = (self.change, wanted), self._mono()
         at, known = self._answers.get(question, (now, ()))
@@ -102,7 +102,9 @@ class ApiReadBack:
 
 
 def _is_listed(wanted: RecordSet, found: RecordSet | None) -> bool:
-    """The owner of a steered name may change the weights of other members at any time."""
+    """Whether `found` matches. For a steered DNS name only the records that failover changed count, since the owner may change the
+    others.
+    """
     if found is None or not wanted.steered:
         return wanted.same_data(found)
     return found.resting == wanted.resting and all(

@@ -35,7 +35,7 @@ class Delta:
 
 
 class ProviderObjects(ABC):
-    """How a provider spells records."""
+    """Builds records in a provider's own format."""
 
     @abstractmethod
     def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
@@ -73,9 +73,10 @@ def delta_of(
     checks: HealthCheckIds,
     apex: dns.name.Name,
 ) -> Delta:
-    """Deletes what was read last (`listed`), or what we would have written.
+    """The deletions and additions for a change. Deletes the records last read (`listed`), or else those failover would have
+    written.
 
-    Raises Conflict where only the records as they were read will do, and they are not those that the change replaces.
+    Raises Conflict if a record set that is steered or has baseline weights differs from what was last read.
     """
     parts = [
         part for item in change.changes for part in _of_record_set(item, objects, listed, as_read, checks)

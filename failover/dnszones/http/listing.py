@@ -22,13 +22,13 @@ def routing_records(name: str, listed: Listed) -> list[RoutingRecord]:
 
 
 def memory_of(key: RecordKey, listed: Listed) -> Memory:
-    """What the zone remembers of a record set. Raises ValueError."""
+    """A record set's baseline, as saved in its TXT record. Raises ValueError."""
     held = listed.get(memory_key(*key))
     return parse_memory(held.values if held is not None else ())
 
 
 def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) -> dict[str, str]:
-    """Why steered names cannot be changed, as far as only the `zone` as a whole shows it."""
+    """Why each blocked steered DNS name cannot be changed, for reasons that only a listing of the whole `zone` reveals."""
     steered = {one.name: one for one in names.values() if one.steered}
     values = {key: item.values for key, item in zone.items()}
     found = owner_sentences(steered, values, [name for name, one in steered.items() if one.create_only])
@@ -65,13 +65,13 @@ def with_names_of(zone: Listed, endpoints: Mapping[str, tuple[str, ...]]) -> dic
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListedNames:
-    """What the policy says of one zone's names. `others`: for a steered name that has left the policy."""
+    """The policy's settings for one zone's DNS names. `others`: applies to steered names that were removed from the policy."""
 
     others: Steering
     names: Mapping[RecordKey, DNSName] = field(default_factory=dict)
     steerings: Mapping[str, Steering] = field(default_factory=dict)
     endpoints: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Those of the policy, without the zone's names."""
+    """The policy's endpoints, excluding those found through the zone's records."""
 
     @classmethod
     def of(cls, policy: Policy, zone: str) -> "ListedNames":
@@ -84,7 +84,7 @@ class ListedNames:
         )
 
     def through(self, zone: Listed) -> "ListedNames":
-        """The same, where members may also lead to a cluster by another name of this `zone`."""
+        """A copy in which routing records may also reach a cluster through another DNS name of this `zone`."""
         endpoints = with_names_of(zone, self.endpoints) if self.steerings else self.endpoints
         return replace(
             self,
@@ -121,7 +121,7 @@ class ListedNames:
         return found
 
     def _in_place_of_cname(self, key: RecordKey, listed: Listed) -> RecordSet | None:
-        """Addresses and aliases that stand where the policy wants a CNAME."""
+        """An unwritable record set if addresses or aliases exist where the policy wants a CNAME."""
         records = routing_records(key[0], listed)
         if key not in self.names or key[1] != RecordType.CNAME or not records:
             return None

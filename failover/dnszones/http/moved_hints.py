@@ -1,4 +1,4 @@
-"""HTTPS records whose address hints change together with the addresses beside them."""
+"""Updates the address hints of HTTPS records when the A or AAAA records of the same DNS name change."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -39,7 +39,7 @@ def hints_of(
     last_read: Mapping[RecordKey, ProviderRecords],
     with_values: Callable[[Any, Sequence[str]], Any],
 ) -> MovedHints:
-    """The hints that a change of addresses takes along. A name that did not exist has none that were meant for us."""
+    """The hints that must change with these addresses. Newly created record sets leave hints unchanged."""
     held: dict[RecordKey, ProviderRecords] = {}
     moved: dict[RecordKey, ProviderRecords] = {}
     for item in change.changes:

@@ -1,4 +1,4 @@
-"""The records of one name and type as a provider's API lists them, and as the rest of the program knows them."""
+"""Holds the records of one DNS name and type as a provider's API lists them, and converts them to a `RecordSet`."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -21,7 +21,7 @@ from failover.model.records import WIRE_TYPES, FenceRecord, RecordSet, RecordTyp
 RecordKey = tuple[str, str]
 
 LISTED = frozenset({*WIRE_TYPES, "TXT", HTTPS, "SVCB", "NS"})
-"""Types of records that matter: ours, fences and marks, and what else decides where clients go."""
+"""The record types that are read: managed types, TXT for fences and markers, and others that affect where clients go."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""Runs a vendor's SDK, which is synchronous, in a few threads of its own and within the limits of its account."""
+"""Runs a vendor's synchronous SDK in a small thread pool, within the account's rate limits."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable
@@ -14,7 +14,7 @@ from failover.model.zones import Zone
 
 THREADS = 4
 _PAID: ContextVar[list[AccountBudget] | None] = ContextVar("paid", default=None)
-"""The requests that the present change or reading has taken in advance, each as its budget."""
+"""The requests reserved by the current change or read: one reference to the budget for each."""
 
 Answer = TypeVar("Answer")
 
@@ -50,7 +50,9 @@ class ZoneRequests:
 
     @asynccontextmanager
     async def turn(self, requests: int) -> AsyncIterator[None]:
-        """Waits until earlier changes have ended and the budget has so many requests. Inside, these wait for nothing."""
+        """Waits for earlier changes to end, then reserves `requests` from the budget, so that they run without delay inside the
+        block.
+        """
         async with self._turn:
             budget, paid = self.budget, list[AccountBudget]()
             token = _PAID.set(paid)
@@ -65,7 +67,7 @@ class ZoneRequests:
                 paid.clear()
 
     async def shared(self, key: Hashable, read: Callable[[], Awaitable[Answer]], *, urgent: bool) -> Answer:
-        """Runs a reading of one request. Readers with the same `key` share one that has not begun, so each gets a new answer."""
+        """Runs a single-request read. Callers with the same `key` share a read that has not started yet, so every answer is fresh."""
         if _PAID.get():
             return await read()
 

@@ -1,4 +1,4 @@
-"""The base class for providers that do not compare a change with the records that it replaces: the adapter does that."""
+"""The base class for providers without compare-and-swap. The adapter rereads and compares the records before each change."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -68,7 +68,7 @@ class RereadingZone(ProviderZone):
         await super()._change_once(permit, self._compared(change), with_hints=with_hints)
 
     def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
-        """The fence, then the records: a change that lands after the first reading replaces the fence."""
+        """The keys to reread, in order. The fence is first, because any later change replaces the fence and is thus detected."""
         records = [canonical_record_set(item.after).key for item in change.changes]
         return [[fence_key(change.application, self._apex)], records]
 

@@ -12,9 +12,9 @@ HANDSHAKE = "do_handshake"
 def error_without_answer(
     error: Exception, api: str, *, not_sent: bool, sent_changes: bool, where: str, target: str
 ) -> TargetError:
-    """Our error for a request that got no usable answer from the provider's `api`.
+    """The TargetError for a request that got no usable answer from the provider's `api`.
 
-    `not_sent`: the SDK says that it never connected. `sent_changes`: the request could have changed something.
+    `not_sent`: the SDK never connected. `sent_changes`: the request could have changed something.
     """
     said = _what_happened(error)
     if not_sent or failed_in_handshake(error):

@@ -1,4 +1,4 @@
-"""The base class of the clients of Cloudflare and Azure: it imports their SDKs, and keeps the pauses that they ask for."""
+"""The base class of the Cloudflare and Azure clients. Imports the SDK on demand, and backs off when the vendor throttles."""
 
 import math
 import time
@@ -11,9 +11,9 @@ from failover.model.zones import Zone
 
 
 class VendorClient:
-    """An SDK's client for one document of the policy. It blocks: call it through `Requests`.
+    """The SDK client for one zone. Blocking: call it through `ZoneRequests`.
 
-    `last_check`: called right before any request but a GET leaves. `extra`: the extra that has the SDK.
+    `last_check`: called just before sending any request except a GET. `extra`: the package extra that installs the SDK.
     """
 
     extra: str
@@ -28,7 +28,7 @@ class VendorClient:
         return import_extra(module, self.extra, where=self._where, target=self._entry.name)
 
     def _pause(self, said: str, seconds: float, *, changes: bool = False, account: bool = True) -> Throttled:
-        """Begins a pause. A vendor that counts changes apart pauses them apart."""
+        """Starts a backoff. With `changes`, only writes pause, for vendors that limit writes separately."""
         self._pauses[changes] = time.monotonic() + seconds, said
         return Throttled(said, target=self._entry.name, retry_after_s=seconds, account=account)
 
@@ -45,10 +45,7 @@ class VendorClient:
 
 
 def import_extra(module: str, extra: str, *, where: str, target: str) -> Any:
-    """Imports a vendor's SDK that is an extra of this package.
-
-    The module. Raises LocalFault with the command that installs it.
-    """
+    """Imports and returns an optional vendor SDK. Raises LocalFault with the command that installs it."""
     try:
         return import_module(module)
     except ImportError as error:
