@@ -48,7 +48,7 @@ RUNS_AGAIN = "its manifest has changed, so it runs again"
 UNTRIED = "some fields, which are unknown because a webhook allows no dry run"
 HELD = "its limits, which keep the minimum that a failover needs until the failback"
 UNTYPED = "failed to create typed patch object"
-"""Only an apply is refused for a field that the kind does not have."""
+"""The error for a field that the kind does not have. Only server-side apply reports it."""
 ReadNamed = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]
 """Reads the list under a path, and returns the metadata of the objects of these names."""
 
@@ -67,8 +67,9 @@ class DryRunResult:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectComparison:
-    """One comparison. `listed`: the metadata of objects that lists showed; None where a list lacks one. `missing_namespaces`: wanted namespaces
-    that do not exist yet, so that no object in them has to be read. `created`: namespaces that failover has created.
+    """The context of one comparison. `listed`: metadata from list requests; None for an object missing from its list.
+    `missing_namespaces`: desired namespaces that do not exist yet, so their objects need not be read. `created`: namespaces
+    that failover has created.
     """
 
     application: str
@@ -78,7 +79,7 @@ class ObjectComparison:
     created: frozenset[str] = frozenset()
 
     def is_ours(self, state: ObjectState) -> bool:
-        """Whether the ledger has this very object."""
+        """Whether failover manages the object: the ledger of applied objects has the same UID."""
         return state.ref in self.owned and self.owned[state.ref].uid == state.uid
 
     def is_as_applied(self, wanted: WantedObject, state: ObjectState, item: Mapping[str, Any]) -> bool:
@@ -91,7 +92,7 @@ class ObjectComparison:
         )
 
     def unchanged_since_apply(self, wanted: WantedObject, state: ObjectState) -> bool:
-        """Whether the object is as it was applied last, and the manifest too."""
+        """Whether both the object and its manifest are unchanged since the last apply."""
         row = self.owned.get(wanted.ref)
         return row is not None and (row.uid, row.resource_version, row.digest) == (
             state.uid,
@@ -101,7 +102,7 @@ class ObjectComparison:
 
 
 class ObjectClient:
-    """The objects of one cluster. `send` sends what changes something."""
+    """Compares and applies the objects of one cluster. All write requests go through `send`."""
 
     def __init__(
         self, transport: ObjectGetter, read_named: ReadNamed, clock: Clock, send: SendObject
@@ -112,7 +113,7 @@ class ObjectClient:
         self._target = transport.target
 
     def keep_roles_of(self, members: Collection[ObjectRef]) -> None:
-        """No comparison and no apply touches the role or the fence of these Clusters."""
+        """Makes comparisons and applies preserve the role and fence of these database Cluster objects."""
         self._writer.members = members
 
     # -- comparing -----------------------------------------------------------------------------------------------------
@@ -140,9 +141,10 @@ class ObjectClient:
         return tuple(after_prerequisites(wanted, {state.ref: state for state in states}))
 
     async def _list_many(self, wanted: Iterable[WantedObject]) -> dict[ObjectRef, dict[str, Any] | None]:
-        """The metadata of objects where a list costs less than single requests.
+        """Reads the metadata of objects with list requests, where that is cheaper than single requests.
 
-        Workloads are read one by one for their replicas, Jobs for their status, and Secrets because a list would need the right to read all.
+        Workloads are read singly for their replicas, Jobs for their status, and Secrets because a list needs permission to read
+        all Secrets.
         """
         groups: dict[tuple[str, str, str], list[ObjectRef]] = defaultdict(list)
         for item in wanted:
@@ -214,7 +216,7 @@ class ObjectClient:
         state: ObjectState,
         live: RawObject,
     ) -> ObjectState:
-        """The state with the result of a dry run. Raises Conflict if the object has moved."""
+        """Adds the result of a dry run to the state. Raises Conflict if the object has changed meanwhile."""
         ref, ours = wanted.ref, comparison.is_ours(state)
         sent = fitted(
             body_to_try(body, comparison.application, wanted.digest, state), live, wanted.held_minimum
@@ -270,7 +272,7 @@ class ObjectClient:
     async def _trial_without_apply(
         self, path: str, live: RawObject, sent: RawObject, *, adopts: bool
     ) -> DryRunResult:
-        """The same for a manifest that repeats the key of a list."""
+        """Like `_trial`, for a manifest with a duplicate list key."""
         handover = handover_for(live, sent, adopts=adopts) if live else None
         write = stand_in_for(path, live, sent, handover, dry_run=True)
         trial = await self._dry_run(write.path, sent, write.body, write.content_type, write.method)
@@ -282,7 +284,7 @@ class ObjectClient:
     async def _dry_run(
         self, path: str, sent: RawObject, patch: RawObject, content_type: str, method: str = "PATCH"
     ) -> DryRunResult:
-        """Raises NotFound if something that the object needs does not exist, Conflict, and Unavailable."""
+        """Sends one dry run. Raises NotFound if a prerequisite of the object is missing, Conflict, and Unavailable."""
         try:
             item = await self._writer.under_new_schema(
                 sent, lambda: self._transport.send(method, path, patch, content_type=content_type)
@@ -354,9 +356,9 @@ def _differences(
 
 
 def applied_secret(item: Mapping[str, Any], row: OwnedObject) -> str | None:
-    """Reads from a live object what our apply had sent, for another cluster that needs the same.
+    """Rebuilds the last applied body of a Secret from the live object, so that it can be copied to another cluster.
 
-    The body of a Secret as it was applied last; None if it is another object, or somebody has changed a value since.
+    Returns None if the Secret was replaced, or somebody has changed a value since.
     """
     metadata = item["metadata"]
     entries = [
@@ -377,7 +379,7 @@ def _digest(metadata: Mapping[str, Any]) -> Any:
 
 
 def _notes(metadata: Mapping[str, Any], ours: Mapping[str, Any]) -> dict[str, dict[str, str]]:
-    """Labels and annotations that our apply named, without the marks that every apply makes anew."""
+    """The labels and annotations that failover applied, without the markers that every apply sets again."""
     found = {}
     for part in ("labels", "annotations"):
         named = (ours.get("f:metadata") or {}).get(f"f:{part}") or {}

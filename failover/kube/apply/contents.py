@@ -1,4 +1,4 @@
-"""Lists the objects that would go with a namespace or a CustomResourceDefinition, and follows their owners by UID."""
+"""Lists the objects that would be deleted with a namespace or a CustomResourceDefinition, and follows their owners by UID."""
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -21,9 +21,9 @@ ReadMetadata = Callable[[str], Awaitable[list[RawMetadata]]]
 OF_KUBERNETES = frozenset({("", "ConfigMap", "kube-root-ca.crt"), ("", "ServiceAccount", "default")})
 """(group, kind, name) of the objects that Kubernetes puts into every namespace."""
 EVENTS = frozenset({("", "Event"), ("events.k8s.io", "Event")})
-"""They only tell of other objects, and expire by themselves."""
+"""Events are ignored: they only describe other objects, and expire by themselves."""
 OUR_RIGHTS = frozenset({("rbac.authorization.k8s.io", kind, "failover") for kind in ("Role", "RoleBinding")})
-"""The rights that `failover join` grants in a namespace."""
+"""The Role and RoleBinding that `failover join` creates in a namespace."""
 ROUTINE = frozenset({"customresourcecleanup.apiextensions.k8s.io", "foregroundDeletion", "orphan"})
 """Finalizers that Kubernetes sets and removes by itself."""
 SINGLE_NAMESPACES_MAX = 8
@@ -36,7 +36,7 @@ def finalizers_of(metadata: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 class ContentsReader:
-    """One reading of the contents of some namespaces and definitions. It reads each list once."""
+    """Reads the contents of namespaces and CustomResourceDefinitions, requesting each list only once."""
 
     def __init__(self, discovery: KindDiscovery, read_metadata: ReadMetadata) -> None:
         self._discovery, self._read_metadata = discovery, read_metadata
@@ -75,7 +75,9 @@ class ContentsReader:
     async def _listing(
         self, kinds: Sequence[Resource], namespace: str, unknown: Iterable[str], *, must_exist: bool = False
     ) -> Listing:
-        """`must_exist`: a 404 leaves the objects unknown. Otherwise it says that the kind's definition has just gone."""
+        """Lists the objects of these kinds. With `must_exist`, a 404 means that the objects are unknown; otherwise, that the
+        kind's definition was just deleted.
+        """
         failed: dict[str, TargetError] = {}
 
         async def objects_of(kind: Resource) -> list[tuple[Resource, RawMetadata]]:

@@ -1,4 +1,4 @@
-"""Defines ready for custom kinds. A kind without a rule of its own is judged by the conventions of kstatus, or is only applied."""
+"""Readiness rules for custom resources. A kind without its own rule follows the kstatus conventions, or just counts as applied."""
 
 import re
 from collections.abc import Callable
@@ -34,7 +34,7 @@ _NO_TIME = re.compile(r"(0+[a-z]*)+")
 
 
 def custom_readiness(ref: ObjectRef, item: Item) -> Readiness:
-    """Raises KeyError, TypeError, ValueError or AttributeError for a status of an unexpected form."""
+    """The readiness of a custom resource. Raises KeyError, TypeError, ValueError or AttributeError for a malformed status."""
     if rule := _RULES.get((ref.group, ref.kind)) or gateway_rule(ref, item):
         return rule(item)
     return _knative(item) if ref.group.endswith(".knative.dev") else _by_convention(item)
@@ -106,7 +106,7 @@ def _rollout(item: Item) -> Readiness:
 
 
 def _pause_of(item: Item) -> str:
-    """`at step 2 of 4`, counted from 1."""
+    """Where a Rollout is paused, for example `at step 2 of 4`, counted from 1."""
     reason = status_of(item)["pauseConditions"][0].get("reason")
     steps = ((spec_of(item).get("strategy") or {}).get("canary") or {}).get("steps") or ()
     index = count_of(item, "currentStepIndex")
@@ -144,7 +144,9 @@ def _certificate_request(item: Item) -> Readiness:
 
 
 def _fails_if_unready(item: Item) -> Readiness:
-    """Judges a kind whose false `Ready` is an error. Its controller retries, so an object that came a moment later mends it."""
+    """Judges a kind for which `Ready=False` is an error. Its controller retries, so an object applied a moment later may clear the
+    error.
+    """
     ready = conditions_of(item).get("Ready") or {}
     if denies(ready) and not is_behind(item, status_of(item).get("observedGeneration")):
         return replace(failed(words_of(ready)), needs_patience=True)

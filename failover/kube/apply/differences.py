@@ -1,4 +1,4 @@
-"""Names the fields in which two versions of an object differ. Values are never told: the object may be a Secret."""
+"""Names the fields in which two versions of an object differ. Never reports values, because the object may be a Secret."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -11,14 +11,16 @@ _KEYS = ("name", "mountPath", "devicePath", "containerPort", "port", "topologyKe
 """Fields that tell the elements of a list apart, in this order."""
 _METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 _NAMED_ONE_BY_ONE = ("labels", "annotations", "data", "env")
-"""Their entries are named also where all of them come or go."""
+"""Fields whose entries are reported individually, even when the whole field is added or removed."""
 _UNTOLD = frozenset({*MARKS, "deprecated.daemonset.template.generation"})
-"""Our own marks, and a counter of the server."""
+"""Ignored labels and annotations: failover's markers, and a counter that the server keeps."""
 _ELEMENT = re.compile(r'\[\w+="?([^",\]]*)"?[^\]]*\]')
 
 
 def differing_fields(live: Mapping[str, Any], wanted: Mapping[str, Any]) -> tuple[str, ...]:
-    """Such as `spec.template.spec.containers[web].image`. Status, versions and our own marks do not count."""
+    """The paths of differing fields, such as `spec.template.spec.containers[web].image`. Ignores status, versions and failover's
+    markers.
+    """
     return tuple(_differing("", _manifest_fields(live), _manifest_fields(wanted)))
 
 

@@ -1,4 +1,4 @@
-"""Asks an API server which kinds it serves: their plural, and whether they lie in a namespace."""
+"""API discovery: which kinds a server serves, their plurals, and whether they are namespaced."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -52,7 +52,7 @@ class Resource:
 
 
 class KindDiscovery:
-    """The kinds of one cluster. What is known is kept; an unknown kind is asked for again, because it may be new."""
+    """Caches the kinds of one cluster. An unknown kind is looked up again, because it may be new."""
 
     def __init__(self, transport: ObjectGetter) -> None:
         self._transport = transport
@@ -65,7 +65,7 @@ class KindDiscovery:
         return self._known[api_version].get(kind)
 
     def forget(self, api_version: str) -> None:
-        """Ask again next time: a definition may be gone, or may have been made anew."""
+        """Drops an API version from the cache: a definition may have been deleted or recreated."""
         self._known.pop(api_version, None)
 
     async def preferred(self, group: str, kind: str) -> Resource | None:
@@ -80,9 +80,9 @@ class KindDiscovery:
         return await self._all((await self._versions()).get(group, ()))
 
     async def in_namespaces(self) -> tuple[list[Resource], list[str]]:
-        """Every kind whose objects go with a namespace, each once, and the groups that do not tell their kinds.
+        """Returns every namespaced, deletable kind once, and the groups whose discovery failed.
 
-        Raises Unavailable if the server does not tell its groups.
+        Raises Unavailable if the server does not list its groups.
         """
         groups, silent = await self._versions(), []
 

@@ -32,7 +32,9 @@ def is_own(manager: str) -> bool:
 
 
 def is_our_patch(entry: Mapping[str, Any]) -> bool:
-    """Whether an entry of `managedFields` is that of a write in place of an apply. A handover's own patch sets only the epoch."""
+    """Whether a `managedFields` entry comes from a write that failover sent instead of an apply. Excludes the patch of a field
+    handover, which sets only the epoch.
+    """
     epoch = ("f:metadata", "f:annotations", f"f:{EPOCH_ANNOTATION}")
     return manager_of(entry) == (MANAGER, "Update") and bool(
         without_paths(entry.get("fieldsV1") or {}, [epoch])
@@ -40,7 +42,7 @@ def is_our_patch(entry: Mapping[str, Any]) -> bool:
 
 
 def gives_way(manager: str, item: Mapping[str, Any]) -> bool:
-    """Whether an apply of this object takes fields from this manager without a person's word."""
+    """Whether an apply of this object may take fields from this manager without a person's approval."""
     return is_own(manager) or (manager, item.get("kind")) in REWRITERS
 
 
@@ -56,7 +58,7 @@ def element_name(keys: Mapping[str, Any]) -> str:
 
 
 def name_of(path: FieldPath) -> str:
-    """`spec.containers[web].image`."""
+    """Formats a path for people, for example `spec.containers[web].image`."""
     parts = (
         f".{part[2:]}" if part.startswith("f:") else f"[{next(iter(json.loads(part[2:]).values()))}]"
         for part in path
@@ -120,10 +122,10 @@ def without(owned: FieldSet, taken: FieldSet) -> dict[str, Any]:
 
 
 def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[str, Any]] | None:
-    """`managedFields` once failover alone owns the fields that our apply names. None: it is so already.
+    """Returns `managedFields` with failover as the only owner of the fields it applies; None if nothing changes.
 
-    A field that leaves the manifest is removed only if no other manager owns it. Applying a value that another manager has
-    set makes both of them its owners, even by force. Unless the apply was `forced`, only our own managers give fields up.
+    A field dropped from the manifest is removed only if no other manager owns it. Applying the same value as another manager
+    makes both owners, even with force. Unless the apply was `forced`, only failover's own managers give up fields.
     """
     before = list(metadata.get("managedFields") or ())
     entries = _with_patch_joined(before)
@@ -139,7 +141,7 @@ def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[st
 
 
 def _with_patch_joined(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """The entries, with the fields of our patch as those of our apply."""
+    """The entries, with the fields of failover's patch merged into its apply entry."""
     patched = [entry for entry in entries if is_our_patch(entry)]
     if not patched:
         return entries

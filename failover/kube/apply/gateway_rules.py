@@ -1,4 +1,4 @@
-"""Defines ready for the Gateway API, by the conditions and reasons in `apis/v1` of its version 1.5."""
+"""Readiness rules for the Gateway API, based on the conditions and reasons in `apis/v1` of version 1.5."""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -37,7 +37,7 @@ _LATE = (
     "InvalidCACertificateRef",
     "NoValidCACertificate",
 )
-"""Reasons that pass once the controller sees another object of the same deploy."""
+"""Temporary reasons, which clear once the controller sees another object of the same deploy."""
 _WORST_FIRST = (Progress.FAILED, Progress.PENDING, Progress.WAITING, Progress.READY)
 
 
@@ -133,12 +133,12 @@ def _judged(item: Item, part: Item, source: str, *, needs: tuple[str, ...]) -> R
 
 
 def _is_default(condition: Item) -> bool:
-    """Whether the definition has written it, and no controller."""
+    """Whether the condition is the CRD's default, which no controller has updated."""
     return condition.get("status") == "Unknown" and "observedGeneration" not in condition
 
 
 def _of_condition(condition: Item) -> Readiness:
-    """Judges a condition that is not as it should be. An address is awaited as little as a load balancer's."""
+    """Judges an unhealthy condition. As with a load balancer, a missing address does not block the deploy."""
     reason, words = condition.get("reason"), words_of(condition)
     if reason == "AddressNotAssigned":
         return replace(waiting(words), tentative=True)

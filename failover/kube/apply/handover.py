@@ -65,8 +65,8 @@ _KEPT_NOTES = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FieldHandover:
-    """`entries`: `managedFields` afterwards. `conflicts`: fields that it takes from other managers only by force.
-    `ours_by_right`: names of fields that it takes whoever owns them.
+    """A change of field ownership. `entries`: the new `managedFields`. `conflicts`: fields that can be taken from other managers
+    only by force. `ours_by_right`: fields that failover takes regardless of their owner.
     """
 
     entries: list[dict[str, Any]]
@@ -75,8 +75,8 @@ class FieldHandover:
 
 
 def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False) -> FieldHandover | None:
-    """None if an apply alone will do. `adopts`: the fields of the previous applier pass to us too. `migrates`: all owners get
-    the manifest's `apiVersion`, because the server cannot express the manifest in theirs.
+    """The ownership change needed before an apply, or None. `adopts`: also take the previous applier's fields. `migrates`: give
+    all owners the manifest's `apiVersion`, because the server cannot convert the manifest to theirs.
     """
     entries = entries_of(live)
     if migrates:
@@ -118,7 +118,9 @@ def is_applier(entry: Item) -> bool:
 
 
 def _of_namespace(live: Item, sent: Item) -> FieldHandover | None:
-    """Applications and people share a namespace, so it keeps the labels of all. Those of another application lose their owner."""
+    """Gives up ownership of another application's labels on a namespace, so that the apply keeps them. Applications and people
+    share namespaces.
+    """
     holder = (live["metadata"].get("labels") or {}).get(APPLICATION_LABEL)
     if holder in (None, sent["metadata"]["labels"][APPLICATION_LABEL]):
         return None
@@ -165,6 +167,8 @@ def _aggregated_rules(live: Item, sent: Item) -> Iterator[FieldPath]:
 
 
 def _shared_epoch(entries: list[dict[str, Any]]) -> Iterator[FieldPath]:
-    """An epoch that a patch of ours has left behind. It would stay in a dry run, which the fence would then refuse."""
+    """The epoch annotation, if an earlier patch still owns it. The annotation would remain in a dry run, which the fence would
+    then refuse.
+    """
     path = ("f:metadata", "f:annotations", f"f:{EPOCH_ANNOTATION}")
     yield from (path for entry in entries if manager_of(entry) != OURS and has(entry["fieldsV1"], path))

@@ -13,7 +13,7 @@ _IMMUTABLE = re.compile(
     r"(?i)immutable|may not (be )?change|can ?not (be )?(change|modif|update)|updates to .* are forbidden"
     r"|can not be less than (previous|status)"
 )
-"""Each kind has its own words for it."""
+"""Matches the "immutable" error, which each kind words differently."""
 _INDEX = re.compile(r"\[\d+\]$")
 _ALIASES = {"spec.clusterIPs": "spec.clusterIP"}
 _MUTABLE = re.compile(r"'(\w+)'|except (\w+)|and (\w+) for")
@@ -35,7 +35,9 @@ def immutable_fields(
 
 
 def _role_of(binding: Mapping[str, Any]) -> tuple[Any, Any] | None:
-    """A server looks for a binding's role before it validates, so its refusal may not name `roleRef`."""
+    """The kind and name of a binding's role. The server looks up the role before validating, so its error may not mention
+    `roleRef`.
+    """
     role = binding.get("roleRef")
     if binding.get("apiVersion") != f"{GROUP}/v1" or not isinstance(role, dict):
         return None
@@ -43,7 +45,7 @@ def _role_of(binding: Mapping[str, Any]) -> tuple[Any, Any] | None:
 
 
 def _changed_in_spec(message: str, live: Mapping[str, Any], sent: Mapping[str, Any]) -> Iterator[str]:
-    """StatefulSets, claims and Pods refuse their `spec` as a whole."""
+    """The immutable `spec` fields that changed. For StatefulSets, claims and Pods, the server's error names only `spec`."""
     mutable = {name for names in _MUTABLE.findall(message) for name in names}
     for key, value in (sent.get("spec") or {}).items():
         if key not in mutable and not is_part(value, (live.get("spec") or {}).get(key)):
@@ -60,13 +62,13 @@ def is_part(sent: Any, live: Any) -> bool:
 
 
 def deletes_claims(item: Mapping[str, Any]) -> bool:
-    """Whether this is a StatefulSet whose volume claims go with it."""
+    """Whether deleting this StatefulSet also deletes its volume claims."""
     kept = (item.get("spec") or {}).get("persistentVolumeClaimRetentionPolicy") or {}
     return bool(kept.get("whenDeleted") == "Delete")
 
 
 def immutable_sentence(ref: ObjectRef, fields: tuple[str, ...], live: Mapping[str, Any]) -> str:
-    """The refusal in our words: those of the server quote whole templates."""
+    """A short error message with the remedy. The server's own message quotes whole templates."""
     fact = f"{some(fields)} {'is' if len(fields) == 1 else 'are'} immutable"
     if holds_data(ref) or outlasts_others(ref) or ref.kind == "PersistentVolume" or deletes_claims(live):
         return (

@@ -37,7 +37,7 @@ async def unless_lost(transport: ObjectGetter, namespace: str, request: Awaitabl
 
 
 class NamespacedRequests:
-    """`ObjectGetter` that go through `unless_lost`."""
+    """An `ObjectGetter` whose requests go through `unless_lost`."""
 
     def __init__(self, transport: ObjectGetter) -> None:
         self._transport, self.target = transport, transport.target
@@ -56,13 +56,15 @@ def _namespace_in(path: str) -> str:
 
 
 class SpareRoleBinder:
-    """Binds spare roles to the controller in one cluster. `send` sends what changes something."""
+    """Restores the controller's permissions in a recreated namespace by binding the "spare role" kept for that namespace. Writes
+    go through `send`.
+    """
 
     def __init__(self, transport: ObjectGetter, clock: Clock, send: Callable[..., Awaitable[object]]) -> None:
         self._transport, self._clock, self._send = transport, clock, send
 
     async def bind(self, permit: Permit, namespace: str) -> bool:
-        """Returns whether the namespace has a spare role. Raises TargetError."""
+        """Binds the namespace's spare role if needed, and returns whether that role exists. Raises TargetError."""
         try:
             role = await self._transport.get(spare_roles.role_path(namespace))
         except (NotFound, Forbidden):

@@ -1,6 +1,7 @@
-"""Finds refusals of a dry run that an earlier step of the same deploy may lift, such as a definition that gains a field.
+"""Finds dry-run errors that an earlier step of the same deploy may resolve. For example, an object uses a field that the deploy
+first adds to its CRD.
 
-The patterns are those of the admission plugins of `k8s.io/kubernetes` and `k8s.io/apiserver`.
+The patterns match the admission plugins of `k8s.io/kubernetes` and `k8s.io/apiserver`.
 """
 
 import json

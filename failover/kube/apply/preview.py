@@ -1,7 +1,8 @@
-"""Builds the merge patch that has the effect of a handover and an apply together.
+"""Builds a merge patch with the combined effect of a field handover (see `handover`) and an apply.
 
-A dry run stores nothing, so the dry run of an apply cannot follow that of a handover. The server tries this patch instead, with its
-defaults, validation and webhooks. It is sent in earnest only for a manifest that no apply takes: see `repeated_keys`.
+A dry run stores nothing, so the two steps cannot be dry-run one after the other. The server dry-runs this patch instead, with
+its defaults, validation and webhooks. The patch is sent as a real write only for a manifest that server-side apply rejects: see
+`repeated_keys`.
 """
 
 import json
@@ -82,7 +83,7 @@ def _merged_list(live: list[Any], sent: list[Any], ours: FieldSet, others: Field
 
 
 def _patch(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
-    """RFC 7396."""
+    """The JSON merge patch (RFC 7396) from `before` to `after`."""
     patch: dict[str, Any] = dict.fromkeys(before.keys() - after.keys())
     for key, value in after.items():
         if (old := before.get(key)) != value:
