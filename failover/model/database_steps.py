@@ -1,4 +1,7 @@
-"""The steps that move a database's writer, and the row by which a plan shows such a move."""
+"""The plan steps that move a database's writer (its primary) to another cluster, and the row that shows the move in a plan.
+
+A member is the database's instances in one cluster. A deposed member is a former writer that was replaced without a handover.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -13,12 +16,12 @@ from failover.model.policy import WorkloadRef
 class DatabaseAction(StrEnum):
     FENCE = "fence"
     DEMOTE = "demote"
-    """Make the writer a copy of another member."""
+    """Make the writer a standby database of another member."""
     PROMOTE = "promote"
     FOLLOW = "follow"
-    """Give a copy another source."""
+    """Make a standby database replicate from another member."""
     DISCARD = "discard"
-    """Make a deposed writer a copy, which erases what it has beyond the new history."""
+    """Make a deposed writer a standby database. This erases the writes that the new writer never received."""
 
 
 class Way(StrEnum):
@@ -27,7 +30,7 @@ class Way(StrEnum):
     PLANNED = "planned"
     """The former writer hands over, and nothing is lost."""
     RESTORED = "restored"
-    """It was the writer last, and no other has been since."""
+    """The member that was the last writer becomes the writer again."""
     FENCED = "fenced"
     """The former writer is stopped first. Its last writes may be lost."""
     UNFENCED = "unfenced"
@@ -42,7 +45,7 @@ class Until(StrEnum):
     """The state of a member that a step waits for."""
 
     CAUGHT_UP = "caught-up"
-    """It has reached a sample that was taken during the wait."""
+    """The member has replicated up to a position that was sampled during the wait."""
     STOPPED = "stopped"
     DEMOTED = "demoted"
     LAST_POSITION = "last-position"
@@ -54,9 +57,10 @@ class Until(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseStep:
-    """Change the role of the member at `cluster`. `other`: the member that it shall follow; of a promotion, the former writer.
+    """Change the role of the database member at `cluster`.
 
-    `deposes`: the members that a promotion with loss leaves behind with a history of their own.
+    `other`: the member to replicate from; for a promotion, the former writer. `deposes`: the members whose history diverges
+    from the new writer's after a promotion with data loss.
     """
 
     kind: ClassVar[str] = "database"
@@ -75,7 +79,7 @@ class DatabaseStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WaitDatabaseStep:
-    """Wait until the member at `cluster` answers that it is in a state."""
+    """Wait until the database member at `cluster` reports the state `until`."""
 
     kind: ClassVar[str] = "wait-database"
     id: StepId
@@ -91,7 +95,7 @@ class WaitDatabaseStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestartStep:
-    """Replace a workload's pods, by writing `mark` into its template. The same mark replaces none again."""
+    """Replace a workload's pods by writing `mark` into its pod template. Writing the same mark again restarts nothing."""
 
     kind: ClassVar[str] = "restart"
     id: StepId

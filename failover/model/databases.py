@@ -1,4 +1,4 @@
-"""Databases as the policy describes them: their members, who may promote a copy, and the applications that use them."""
+"""Databases as the policy describes them: their members, who may promote a standby database, and the applications that use them."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -22,12 +22,15 @@ class Driver(StrEnum):
 
     @property
     def demotes_first(self) -> bool:
-        """A planned move demotes the writer by a change of its own. Aurora does both in one call, and a person does it by hand."""
+        """Whether a switchover demotes the writer in a separate change.
+
+        Aurora demotes and promotes in one call. With the `manual` driver, a person does the demotion.
+        """
         return self in (Driver.CLOUDNATIVE_PG, Driver.PATRONI)
 
 
 class Promote(StrEnum):
-    """The policy field `promote`: whether a person or automation promotes a copy once the writer is lost."""
+    """The policy field `promote`: whether a person or automation promotes a standby database after the writer is lost."""
 
     PERSON = "person"
     WHEN_FENCED = "when-fenced"
@@ -36,18 +39,20 @@ class Promote(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseMember:
-    """The instances of a database at one cluster. It is the writer or a copy as a whole, and is named by its cluster."""
+    """The instances of a database in one cluster, identified by that cluster. Together they are either the writer or a standby
+    database.
+    """
 
     cluster: ClusterName
     namespace: str = ""
     name: str = ""
     host: str = ""
-    """The host name at which it takes connections."""
+    """The host name at which the member accepts connections."""
     port: int = 5432
     urls: tuple[str, ...] = ()
     """Patroni: the REST API of each instance. Without any, the API server's proxy leads to the pods of `stateful_set`."""
     stateful_set: str = ""
-    """Patroni: its pods. The fence stops them."""
+    """Patroni: the StatefulSet of the member's pods, which fencing stops."""
     api_port: int = 8008
     api_scheme: str = "http"
     region: str = ""
@@ -91,7 +96,7 @@ class Database:
     endpoint: str = ""
     rpo_s: float | None = later(None)
     names_default_lag: bool = later(False)
-    """The policy sets `maxLag`, to the value of the default."""
+    """True if the policy explicitly sets `maxLag` to its default value."""
 
     @property
     def sets_max_lag(self) -> bool:
@@ -102,7 +107,7 @@ class Database:
         return tuple(one.cluster for one in self.members)
 
     def member(self, cluster: ClusterName) -> DatabaseMember:
-        """Raises KeyError."""
+        """Return the member in this cluster. Raises KeyError if there is none."""
         return {one.cluster: one for one in self.members}[cluster]
 
     def can_fence(self, cluster: ClusterName) -> bool:
@@ -122,15 +127,17 @@ class DatabaseUse:
 
 
 def part_name(database: DatabaseName) -> ApplicationName:
-    """The name under which a database has a part in a plan, beside the applications. Like them it has one run at a time."""
+    """Return the name under which a plan lists a database among its applications. Like an application, a database has one run at a
+    time.
+    """
     return ApplicationName(f"database/{database}")
 
 
 def fence_part_name(database: DatabaseName) -> ApplicationName:
-    """The same for an owed fence, which waits for no other run."""
+    """Like `part_name`, for the pending fencing of an old primary. With its own name, the fencing waits for no other run."""
     return ApplicationName(f"fence/{database}")
 
 
 def is_database_part(name: str) -> bool:
-    """No application has a slash in its name."""
+    """Whether the name of a plan's part has a slash, as a database's has. Application names never have one."""
     return "/" in name

@@ -1,4 +1,4 @@
-"""A person's word that objects of an application go. Nothing else deletes any (I36)."""
+"""A person's stored order to delete an application's objects. No object is deleted without such an order (I36)."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -15,10 +15,11 @@ ORDER_MAY_STAND = "the order may have been stored all the same, and is then carr
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Deletion:
-    """A person's order to delete, until a deploy cancels it.
+    """A person's order to delete objects. The order stays in force until a deploy cancels it.
 
-    `kind`: deletion, handover, or prune; a prune is about the objects `uids` alone. `overrides`: the rules that the person overrode.
-    `owed`: clusters that could not be asked then, with their identity: one that was rebuilt under its name loses nothing.
+    `kind`: deletion, handover or prune; a prune covers only the objects in `uids`. `overrides`: the rules that the person
+    overrode. `owed`: the clusters that were unreachable at the time, each with its identity, so that nothing is deleted from a
+    rebuilt cluster of the same name.
     """
 
     application: ApplicationName
@@ -29,20 +30,20 @@ class Deletion:
     owed: Mapping[ClusterName, str] = field(default_factory=dict)
     uids: tuple[str, ...] = ()
     kept: tuple[str, ...] = later(())
-    """The UIDs of objects that a plan of this order showed as staying. No cluster owes their removal."""
+    """The UIDs of objects that a plan of this order showed as staying. Their removal is not pending in any cluster."""
 
     @property
     def whole(self) -> bool:
-        """The application itself is gone: nothing but a deploy creates its objects again."""
+        """Whether the order covers the whole application. Only a deploy then creates its objects again."""
         return self.kind is not RunKind.PRUNE
 
     @property
     def with_data(self) -> bool:
-        """Also what holds data."""
+        """Whether the order also covers objects that hold data, such as volume claims."""
         return "data" in self.overrides
 
     def covers(self, row: OwnedObject) -> bool:
-        """Whether this object shall go."""
+        """Whether the order applies to this object."""
         if row.application != self.application or (holds_data(row.ref) and not self.with_data):
             return False
         return self.whole or row.uid in self.uids
@@ -58,7 +59,7 @@ def holds_data(ref: ObjectRef) -> bool:
 
 
 def outlasts_others(ref: ObjectRef) -> bool:
-    """Whether the object stays as long as somebody else has something in it."""
+    """Whether the object is a Namespace or a CRD. These are kept while they contain somebody else's objects."""
     return (ref.group, ref.kind) in (("", "Namespace"), ("apiextensions.k8s.io", "CustomResourceDefinition"))
 
 

@@ -1,4 +1,4 @@
-"""Delivery tools that write the number of replicas too, and would undo a failover's change of it."""
+"""Describes delivery tools, such as Argo CD and Flux, that also set replica counts and would undo the scaling of a failover."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -17,18 +17,18 @@ class Tool(StrEnum):
 
 
 class Certainty(StrEnum):
-    """How well an object shows that the tool's manifest names the number."""
+    """How certain it is, judging by the live object, that the tool's manifest sets the replica count."""
 
     NAMED = "named"
     DEFAULT = "default"
-    """The tool owns the number, which is 1: that may be the API server's default."""
+    """The tool owns the replica count, but the count is 1, which may be just the API server's default."""
     HIDDEN = "hidden"
-    """failover has written the number since, and so has taken it from whichever manager owned it."""
+    """failover has since written the replica count, which hides the field's previous manager."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delivery:
-    """The tool that would put a number back. `source`: the name of its Application, Kustomization or release; "" if unknown."""
+    """The tool that would revert a replica count. `source`: the name of its Application, Kustomization or release; "" if unknown."""
 
     tool: Tool
     source: str

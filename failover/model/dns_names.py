@@ -1,4 +1,4 @@
-"""One spelling for DNS names and record values, so that equal ones compare equal."""
+"""Normalizes DNS names and record values, so that different spellings compare equal."""
 
 from functools import lru_cache
 from ipaddress import ip_address
@@ -26,6 +26,6 @@ MEMORY_LABEL = "_failover-resting"
 
 
 def memory_name(name: str, record_type: str) -> str:
-    """The name of the TXT record in which a zone remembers the resting weights and checks of a record set."""
+    """Return the name of the TXT record that stores a record set's baseline weights and health checks."""
     label = MEMORY_LABEL if record_type == RecordType.STEERED else f"{MEMORY_LABEL}-{record_type.lower()}"
     return f"{label}.{absolute_name(name).replace('*.', '_wildcard.')}"

@@ -1,4 +1,4 @@
-"""Drills as the policy asks for them, what they measure, and their entries in the journal."""
+"""The policy's drills (failover exercises), their measurements, and their journal entries."""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -10,9 +10,9 @@ from failover.model.ids import ApplicationName, DatabaseName, RunId
 from failover.model.kept_connections import KeptRequests
 
 DRILL_PREFIX = "drill/"
-"""With a drill's id: the actor of its runs."""
+"""This prefix plus a drill's id is the actor of the drill's runs."""
 DRILLS = "drills"
-"""The `run` of all entries below, so that a reader can ask for them alone. It is no run."""
+"""The `run` value of all journal entries defined below, so that readers can select them. No real run has this id."""
 STOP_AT = 0.5
 
 
@@ -37,7 +37,11 @@ class DrillOutcome(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Drill:
-    """`cron`: "" for one that only people start. `domains`: as `region/north`, played in turn. `stop_at`: percent of requests."""
+    """A drill in the policy.
+
+    `cron`: "" if only people start the drill. `domains`: for example `region/north`, drilled in turn. `stop_at`: in percent of
+    requests.
+    """
 
     name: str
     cron: str = ""
@@ -53,9 +57,10 @@ class Drill:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recovery:
-    """How long it took until requests by name arrived elsewhere and succeeded. `seconds`: None if unknown, and `note` says why.
+    """How long it took until requests to the application's DNS name succeeded in another cluster.
 
-    `at_most`: where they arrive is unknown, and the time is a bound. `predicted_s`: of detection, which a drill does not play.
+    `seconds`: None if unknown, and `note` says why. `at_most`: the time is an upper bound, because the cluster that answers is
+    unknown. `predicted_s`: the predicted detection time, since a drill skips detection.
     """
 
     application: ApplicationName
@@ -71,13 +76,13 @@ class Recovery:
 
     @property
     def kept(self) -> bool | None:
-        """None without a promise or a measurement."""
+        """Whether the `rto` objective was met; None without an objective or a measurement."""
         return None if self.rto_s is None or self.total_s is None else self.total_s <= self.rto_s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lag:
-    """How far the copy was behind before it became the writer; None if unknown."""
+    """The replication lag of a standby database before it became the writer. `seconds`: None if unknown."""
 
     database: DatabaseName
     rpo_s: float | None = None
@@ -90,7 +95,9 @@ class Lag:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Requests:
-    """Requests by name. `excused`: failed during a database's announced switch. `unknown`: a vantage could not ask."""
+    """Counts of requests to DNS names. `excused`: failed during an announced database switchover. `unknown`: a vantage could not
+    send them.
+    """
 
     succeeded: int = 0
     failed: int = 0
@@ -122,9 +129,10 @@ class NotProven:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillBegan:
-    """`drill`: as the policy had it. `moves`: the applications and databases that its runs name. `stays`: sentences about the rest.
+    """A drill has begun. A refused or missed drill ends in the same batch of journal entries.
 
-    `actor`: a person, or `schedule/drill/NAME`. A drill that was refused or missed ends in the same batch.
+    `drill`: the policy's definition at that time. `moves`: the applications and databases in the drill's runs. `stays`:
+    sentences about those that do not move. `actor`: a person, or `schedule/drill/NAME`.
     """
 
     kind: ClassVar[str] = "drill-began"
@@ -146,7 +154,9 @@ class DrillBegan:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillMeasured:
-    """The clients are away. `requests`: until now. `kept`: the same, if one of them has failed."""
+    """Clients have left the drilled domain. `requests`: the counts so far. `kept`: the counts on keep-alive connections, if any
+    request failed there.
+    """
 
     kind: ClassVar[str] = "drill-measured"
     id: str
@@ -157,7 +167,7 @@ class DrillMeasured:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillTurned:
-    """The drill cannot pass any more, and goes home at once."""
+    """The drill can no longer pass, and fails back immediately."""
 
     kind: ClassVar[str] = "drill-turned"
     id: str
@@ -167,7 +177,7 @@ class DrillTurned:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillEnded:
-    """`sentence`: the reason of the outcome, which it does not repeat. `home`: nothing that it moved is still away."""
+    """A drill has ended. `sentence`: the reason for the outcome, without the outcome itself. `home`: everything has failed back."""
 
     kind: ClassVar[str] = "drill-ended"
     id: str

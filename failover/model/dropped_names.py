@@ -1,4 +1,7 @@
-"""Names of ours that have left the policy. They stay watched, and no run changes them (I14), until a person releases them."""
+"""Tracks dropped names: managed DNS names that were removed from the policy.
+
+Until a person runs `failover dns release`, failover keeps watching these names, and no run changes them (I14).
+"""
 
 import shlex
 from collections.abc import Iterable
@@ -28,7 +31,7 @@ def listed_names(policy: "Policy") -> dict[NameKey, ApplicationName]:
 
 
 def dropped_names(policy: "Policy", owned: Iterable[OwnedName]) -> dict[NameKey, ApplicationName]:
-    """The names of ours that no application lists, sorted, each with an application that had it."""
+    """Return the managed DNS names that no application lists, sorted, each with an application that used to list it."""
     listed = listed_names(policy)
     found = sorted(((zone, name, kind), owner) for zone, owner, name, kind in owned)
     return {key: owner for key, owner in found if key not in listed}
@@ -40,10 +43,10 @@ def subject_of(key: NameKey) -> str:
 
 
 def without_released(owned: frozenset[OwnedName], subject: str) -> frozenset[OwnedName]:
-    """The names that stay ours after the release of one record set."""
+    """Return the DNS names that are still managed after one record set is released."""
     return frozenset(one for one in owned if subject_of((one[0], one[2], one[3])) != subject)
 
 
 def release_command(name: str) -> str:
-    """The command as a person types it: a shell would expand a wildcard name."""
+    """Return the release command for a DNS name, quoted so that a shell does not expand a wildcard."""
     return f"{RELEASE_COMMAND} {shlex.quote(name.removesuffix('.'))}"

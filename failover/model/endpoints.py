@@ -1,4 +1,4 @@
-"""Clusters that no client can reach yet: without an endpoint, their data plane cannot be probed."""
+"""Detects clusters that have no endpoint yet. Clients cannot reach such a cluster, and its data plane cannot be probed."""
 
 from failover.model.ids import ClusterName
 from failover.model.policy import ClusterEntry, Fleet
@@ -10,7 +10,7 @@ def is_reachable(entry: ClusterEntry) -> bool:
 
 
 def has_endpoint(fleet: Fleet, cluster: ClusterName) -> bool:
-    """The same by name; True for a cluster that the fleet no longer has."""
+    """Like `is_reachable`, by cluster name. True for a cluster that is no longer in the fleet."""
     return cluster not in fleet.region_of or is_reachable(fleet.cluster(cluster))
 
 

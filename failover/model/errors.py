@@ -44,8 +44,10 @@ class UsageError(FailoverError):
 
 
 class Refused(FailoverError):
-    """Guards refused a change, for these reasons. `command`: what a person types to do it all the same; "" where that is not
-    known. `also_overridden`: explains the further rules that this command overrides.
+    """Guards refused a change, for the reasons in `refusals`.
+
+    `command`: the command that overrides the guards; "" if unknown. `also_overridden`: explains the further rules that this
+    command overrides.
     """
 
     def __init__(
@@ -70,19 +72,19 @@ class StoreUnavailable(StoreError):
 
 
 class NoQuorum(StoreUnavailable):
-    """No member of etcd answers for a majority. A write that ends so may have landed."""
+    """No etcd member answers with a quorum. A write that fails with this error may still have been applied."""
 
 
 class StoreDoubt(StoreError):
-    """The store's history is missing, older than the world, newer than this program, or damaged (I28)."""
+    """The journal is unverified: it is missing, older than the fleet's state, written by a newer release, or damaged (I28)."""
 
 
 class StaleEpoch(StoreError):
-    """An append carried an epoch that is not the acting one."""
+    """A journal append carried an epoch other than the current leader's."""
 
 
 class NotLeader(FailoverError):
-    """Another holder acts. `holder` is who, for the sentence."""
+    """Another controller is the leader. `holder`: its name, for messages."""
 
     def __init__(self, sentence: str, *, holder: str) -> None:
         self.holder = holder
@@ -90,7 +92,7 @@ class NotLeader(FailoverError):
 
 
 class StandsBy(NotLeader):
-    """A request has reached a standby, which has done nothing with it."""
+    """A request reached a standby controller, which did not act on it."""
 
 
 class TargetError(FailoverError):

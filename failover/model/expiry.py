@@ -1,11 +1,11 @@
-"""Decides when the end of a certificate or a credential warns, and when it pages."""
+"""Decides when an expiring certificate or credential causes a warning, and when a page."""
 
 from datetime import date, timedelta
 from enum import IntEnum
 
 WARNS_BEFORE, PAGES_BEFORE = timedelta(days=60), timedelta(days=14)
 WARNS_IN_LAST, PAGES_IN_LAST = 1 / 4, 1 / 10
-"""Shares of its life, for a short-lived one."""
+"""Fractions of the lifetime, which apply to short-lived certificates and credentials."""
 
 
 class ExpiryStage(IntEnum):
@@ -15,7 +15,7 @@ class ExpiryStage(IntEnum):
 
 
 def ending(left: timedelta, life: timedelta = timedelta.max) -> ExpiryStage:
-    """For example, one that lasts 90 days warns 22.5 days before its end, and pages 9 days before."""
+    """Return how urgent an expiry is. For example, a 90-day certificate warns with 22.5 days left, and pages with 9 days left."""
     if left <= min(PAGES_BEFORE, life * PAGES_IN_LAST):
         return ExpiryStage.PAGES
     return ExpiryStage.WARNS if left <= min(WARNS_BEFORE, life * WARNS_IN_LAST) else ExpiryStage.FAR

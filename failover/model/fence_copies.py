@@ -1,4 +1,7 @@
-"""The copies that a fence ConfigMap keeps beside its epoch, for a controller whose store has lost them, and their text."""
+"""Encodes and decodes the backup copies of baselines and pages in a cluster's fence ConfigMap.
+
+A controller reads these copies when its store has lost the originals.
+"""
 
 import json
 from enum import StrEnum
@@ -17,7 +20,9 @@ class CopyKey(StrEnum):
 
     @property
     def fenced(self) -> bool:
-        """Whether the write needs the fence's epoch or a later one. A controller without any epoch pages too."""
+        """Whether writing this copy needs the fence's epoch or a later one. Pages do not, because a controller without an epoch
+        also pages.
+        """
         return self is CopyKey.BASELINES
 
 
@@ -28,7 +33,7 @@ def text_of_copy(copy: object) -> str:
 
 
 def decoded_copy(target: type[T], text: str) -> T | None:
-    """None for a text that is empty, damaged or edited. Skips fields that a later release has added."""
+    """Decode a copy, skipping fields from later releases. Return None if the text is empty, damaged or edited."""
     try:
         plain = json.loads(text)
         if not isinstance(plain, dict) or plain.pop("checksum", None) != digest(plain)[:16]:

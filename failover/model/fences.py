@@ -1,13 +1,15 @@
-"""Compares a DNS zone's fence record with ours: may we change what it protects?"""
+"""Compares a DNS zone's fence record with this controller's, to decide whether the controller may change the records behind the
+fence.
+"""
 
 from failover.model.records import FenceRecord
 
 UNREADABLE_OWNER = "unreadable"
-"""Owner of a fence record that is not one of ours or has been tampered with: it blocks every change."""
+"""The owner reported for a fence record that failover did not write or that was tampered with. Such a record blocks every change."""
 
 
 def fence_text(fence: FenceRecord | None) -> str:
-    """The fence as it stands in the zone, "" if there is none. For an unreadable one: what stands there instead."""
+    """Return the fence's text in the zone, or "" if there is no fence. For an unreadable fence, return the text that was found."""
     if fence is None:
         return ""
     return fence.plan if fence.owner == UNREADABLE_OWNER else fence.text

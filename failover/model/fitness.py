@@ -1,4 +1,7 @@
-"""Describes the zones, clusters, databases, notifiers and certificates that a controller cannot use. It reports them to the other controllers."""
+"""Describes a controller's "lacks": the zones, clusters, databases, notifiers and certificates that it cannot use.
+
+Each controller reports its lacks to the other controllers.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -8,7 +11,7 @@ from failover.model.codec import later
 ZONE, CLUSTER, NOTIFIER, CERTIFICATE = "zone", "cluster", "notifier", "certificate"
 DATABASE = "database"
 PROOF = "proof"
-"""The kind of lack of a controller that does not finish its checks."""
+"""The `Lack.kind` for a controller that does not finish its checks."""
 
 UsedTarget = tuple[str, str]
 """A kind, and a name."""
@@ -16,10 +19,10 @@ UsedTarget = tuple[str, str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lack:
-    """One thing that a controller cannot use. `kind` is a text, so that a later release can add one.
+    """One thing that a controller cannot use. `kind` is a string, so that a later release can add kinds.
 
-    `plain`: it shows without a test of rights, as a failed reading does. The acting controller has other conditions for these.
-    `pages`: a certificate or credential that ends so soon that it needs a person now.
+    `plain`: the problem is visible without a permission test, as with a failed read. The leader reports such problems through
+    other conditions. `pages`: a certificate or credential expires so soon that a person must act now.
     """
 
     kind: str
@@ -35,7 +38,9 @@ class Lack:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LivingController:
-    """`region`: "" if the policy names none. `checked`: `lacks` is complete. `barred`: why it cannot lead at all."""
+    """A running controller. `region`: "" if the policy names none. `checked`: `lacks` is complete. `barred`: why the controller
+    cannot lead at all.
+    """
 
     name: str
     region: str
@@ -48,7 +53,10 @@ class LivingController:
 
 
 def zone_gaps(lacks: Iterable[Lack]) -> frozenset[tuple[str, str]]:
-    """(zone, "read" or "change") for all that a controller cannot do. It yields to one whose gaps are a proper subset of its own."""
+    """Return (zone, "read" or "change") for each DNS operation that a controller cannot do.
+
+    The leader steps down for a controller whose gaps are a proper subset of its own.
+    """
     return frozenset(
         (one.name, what)
         for one in lacks

@@ -21,8 +21,9 @@ Epoch = NewType("Epoch", int)
 
 
 class DomainKind(StrEnum):
-    """Levels of the failure-domain tree, widest first. The fleet is its root. A DNS zone and a database are no
-    levels: the runs about them name them.
+    """Levels of the failure-domain tree, widest first, with the fleet as the root.
+
+    `ZONE` and `DATABASE` are not levels. They name the subject of a run about a DNS zone or a database.
     """
 
     FLEET = "fleet"

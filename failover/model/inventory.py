@@ -30,10 +30,10 @@ __all__ = [
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Autoscaler:
-    """The HorizontalPodAutoscaler or ScaledObject that owns a workload's replicas. Plans change its minimum instead of them.
+    """The HorizontalPodAutoscaler or ScaledObject that controls a workload. Plans change its minimum instead of the replica count.
 
-    `name`: of a ScaledObject, with `SCALED_OBJECT` before it. `owner`: the object that made it and sets its limits. `managers`:
-    field managers that wrote the minimum, latest last.
+    `name`: prefixed with `SCALED_OBJECT` for a ScaledObject. `owner`: the object that created the autoscaler and sets its
+    limits. `managers`: field managers that wrote the minimum, latest last.
     """
 
     name: str
@@ -45,7 +45,7 @@ class Autoscaler:
     delivery: Delivery | None = later(None)
     """The tool that would put `minReplicas` back."""
     idles: bool = later(False)
-    """Without load it stops the last replica, whatever its minimum."""
+    """Without load, the autoscaler scales to zero regardless of its minimum."""
 
 
 class WaitCause(StrEnum):
@@ -83,17 +83,17 @@ PROGRESS_DEADLINE_S = 600.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadState:
-    """One workload in one cluster. `exists` False: there is no such object, and all counts are 0.
+    """One workload in one cluster. If `exists` is False, all counts are 0.
 
-    `wanted`: spec.replicas; `ready`: status.readyReplicas; `pods`: status.replicas; `stopping`: pods that are being
-    stopped and that `pods` leaves out, as far as the cluster counts them; `settled`: observedGeneration >= generation;
-    `requests`: of a new replica there; `managers`: field managers that wrote `spec.replicas`, latest last;
-    `single_writer`: StatefulSet, or a volume that only one node may write; `claims`: volume claims that its pods mount.
-    `updated`: pods of the present template; None: the kind does not replace its pods.
-    `waiting`: replicas that are not ready, with the cause; None: no pods were read. `longest_start_s`: what its ready
-    replicas took at most to get ready; None: unknown. `scheduling`: where new replicas may run. `on_nodes`: replicas
-    that had a node when the free room of the nodes was read; None: unknown. `refused`: replicas that got none then, as no
-    node fits or their pod may not be created.
+    `wanted`: spec.replicas. `ready`: status.readyReplicas. `pods`: status.replicas. `stopping`: terminating pods that `pods`
+    omits, if the cluster counts them. `settled`: observedGeneration >= generation. `requests`: of a new replica. `managers`:
+    field managers that wrote `spec.replicas`, latest last. `single_writer`: a StatefulSet, or has a volume that only one node
+    may write. `claims`: mounted volume claims. `updated`: pods of the current template; None if the kind does not replace its
+    pods.
+
+    `waiting`: unready replicas, with the cause; None if no pods were read. `longest_start_s`: the slowest start of a ready
+    replica; None if unknown. `scheduling`: where new replicas may run. `on_nodes`: replicas that had a node when free capacity
+    was read; None if unknown. `refused`: replicas that had none, because no node fits or their pod may not be created.
     """
 
     ref: WorkloadRef
@@ -137,7 +137,7 @@ class WorkloadState:
     unpromoted: bool = later(False)
     """It is a Rollout whose template is not its stable version: a canary or a preview is open, or was aborted."""
     unscalable: str = later("")
-    """Why its controller would not follow another number of replicas."""
+    """Why the workload's controller would ignore a new replica count."""
     uncounted: str = later("")
     """A required rule of its pods that placement does not count, such as `podAffinity`."""
     admission_adds_rules: bool = later(False)
@@ -156,19 +156,19 @@ class WorkloadState:
 
     @property
     def asked(self) -> int:
-        """Replicas that it is to have: also those that its autoscaler is about to add to reach its minimum."""
+        """The desired replicas, including those that the autoscaler is about to add to reach its minimum."""
         least = self.autoscaler.min_replicas if self.autoscaler is not None and self.wanted else 0
         return max(self.wanted, least)
 
     @property
     def counted(self) -> int:
-        """Replicas whose room is not part of the free room of the nodes any more."""
+        """Replicas whose requests are already subtracted from the nodes' free capacity."""
         ready = min(self.ready, self.wanted)
         return ready if self.on_nodes is None else max(ready, self.on_nodes)
 
     @property
     def arriving(self) -> int:
-        """Replicas that were asked for and will take free room, as soon as they get a node."""
+        """Requested replicas that will use free capacity as soon as they are scheduled."""
         return max(0, self.asked - self.counted - self.refused)
 
     @property
@@ -182,7 +182,7 @@ class WorkloadState:
         return bool(self.wanted or self.ready or self.pods or self.stopping)
 
     def with_pods_of(self, before: "WorkloadState") -> "WorkloadState":
-        """This newer state, with what an earlier reading said of pods and Services, where it comes without its own."""
+        """Return this state, with missing facts about pods and Services filled in from the earlier state `before`."""
         state = self
         if self.exists and self.selected is None and before.selected is not None:
             state = replace(self, selected=before.selected, addresses=before.addresses)
@@ -217,7 +217,7 @@ class NodeState:
     reserved: bool = later(False)
 
     def admits(self, scheduling: Scheduling) -> bool:
-        """The rules about nodes let such a replica run here."""
+        """Whether a replica with these scheduling rules may run on this node."""
         if scheduling.nodes is not None:
             return self.name in scheduling.nodes
         return not self.reserved if scheduling.pool is None else scheduling.pool in self.pools
@@ -233,19 +233,19 @@ MISSING_RIGHT = "failover lacks the right to "
 
 
 def missing_right(right: str, application: str = "") -> str:
-    """A missing right with its remedy. `application`: one that has manifests."""
+    """Return a sentence that names a missing permission and how to grant it. Pass `application` only if it has manifests."""
     deploy = f"`failover deploy {application} --grant` or " if application else ""
     return f"{MISSING_RIGHT}{right}; {deploy}`failover join` grants it"
 
 
 @dataclass(frozen=True, kw_only=True)
 class ClusterInventory:
-    """One reading of a cluster through its API server. A list of nodes or pods that breaks off raises an error instead (I1).
+    """A snapshot of a cluster, read from its API server. An incomplete list of nodes or pods raises an error instead (I1).
 
-    `uid`: of the namespace kube-system, the cluster's identity. `taken_mono`: start of the reading, in the
-    controller's monotonic seconds. `allocatable`, `requested`: sums over the ready nodes. `utilisation`: CPU in use
-    as a share of allocatable, 0 to 1, by the cluster's own metrics; None without any. `odd`: sentences about objects
-    that could not be understood, and are not part of `nodes`.
+    `uid`: the UID of kube-system, which identifies the cluster. `taken_mono`: when the read began, in the controller's
+    monotonic seconds. `allocatable`, `requested`: sums over the ready nodes. `utilisation`: CPU in use as a share of
+    allocatable, 0 to 1; None if the cluster has no metrics. `odd`: sentences about objects that could not be parsed, and are
+    not part of `nodes`.
     """
 
     cluster: ClusterName
@@ -266,7 +266,7 @@ class ClusterInventory:
     zones: int = later(0)
     """The number of zones in which it has ready nodes."""
     cron_jobs: tuple[CronJobState, ...] = later(())
-    """The CronJobs that are due in one cluster of the fleet, as far as they could be read."""
+    """The CronJobs that must run in only one cluster of the fleet, as far as they could be read."""
 
     def cron_job(self, ref: ObjectRef) -> CronJobState | None:
         return next((one for one in self.cron_jobs if one.ref == ref), None)
@@ -297,10 +297,10 @@ class ClusterInventory:
         return not self.nodes and not self.nodes_total
 
     def with_newer(self, states: Sequence[WorkloadState]) -> "ClusterInventory":
-        """The inventory with newer states of its workloads.
+        """Return the inventory with newer states of its workloads.
 
-        Replicas that have become ready since take room on the nodes, unless they had a node already. Replicas that are
-        gone free nothing until the next inventory: they may still be stopping.
+        Newly ready replicas use up free capacity, unless they already had a node. Removed replicas free nothing until the next
+        inventory, because they may still be terminating.
         """
         newer = {state.ref: state for state in states}
         newer |= {
@@ -320,7 +320,7 @@ class ClusterInventory:
 
 
 def _fill(nodes: list[NodeState], state: WorkloadState, replicas: int) -> None:
-    """Use the room of these replicas, on any nodes that admit them and have it."""
+    """Subtract these replicas' requests from any nodes that admit them and have enough free capacity."""
     open_to = (
         [index for index, node in enumerate(nodes) if node.admits(state.scheduling)] if replicas > 0 else []
     )

@@ -74,7 +74,7 @@ class RunApproved:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunWidened:
-    """Further clusters of the same region, or steering that became evacuation: the plan from here on."""
+    """The run continues with a new plan, because more clusters of the same region were added or steering became an evacuation."""
 
     kind: ClassVar[str] = "run-widened"
     plan: Plan
@@ -83,7 +83,7 @@ class RunWidened:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class IntentRecorded:
-    """Written before the first byte is sent."""
+    """An intended change, journaled before any of it is sent."""
 
     kind: ClassVar[str] = "intent"
     intent: Intent
@@ -110,8 +110,9 @@ class EffectRecorded:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StepDone:
-    """A step's effect was read back as intended, or its waiting is over. `verification`: for record changes. `forgets`: the
-    object that the step is about is no longer ours.
+    """A step's change was read back as intended, or its wait is over.
+
+    `verification`: set for DNS record changes. `forgets`: failover no longer manages the step's object.
     """
 
     kind: ClassVar[str] = "step-done"
@@ -120,7 +121,7 @@ class StepDone:
     verification: Verification | None = None
     forgets: bool = later(False)
     handover: Handover | None = later(None)
-    """Of a demoted writer, which may forget it."""
+    """The handover of a demoted writer, journaled because that member may forget it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -143,7 +144,10 @@ class StepFailed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunHalted:
-    """The run stops at a safe point: pause, freeze, lost leadership, stale evidence, doubt. It resumes or is aborted."""
+    """The run stops at a safe point until it is resumed or aborted.
+
+    Causes: a pause, a freeze, lost leadership, stale evidence or an unverified journal.
+    """
 
     kind: ClassVar[str] = "run-halted"
     refusal: Refusal
@@ -214,7 +218,9 @@ class PersonSaid:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderChanged:
-    """A holder began to act with a new epoch. `boot_id`, `origin`: its machine's boot and wall time of monotonic second 0."""
+    """A controller became the leader with a new epoch. `boot_id`: of its machine. `origin`: the wall time of its monotonic second
+    0.
+    """
 
     kind: ClassVar[str] = "leader-changed"
     holder: str
@@ -269,7 +275,7 @@ class RequestAnswered:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberRejoined:
-    """A deposed writer was seen to follow the present one, or has turned out to be the only writer still."""
+    """A deposed writer now replicates from the current writer, or has turned out to still be the only writer."""
 
     kind: ClassVar[str] = "member-rejoined"
     database: DatabaseName
@@ -308,9 +314,9 @@ Entry: TypeAlias = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JournalEntry:
-    """One entry as kept. `sequence` from 1 without gaps; `run` "" for entries that belong to none.
+    """One stored entry. `sequence` counts from 1 without gaps. `run` is "" for an entry outside any run.
 
-    `mark`: the beginning of its hash, by which others remember it and all before it.
+    `mark`: a prefix of the hash, which identifies the journal up to and including this entry.
     """
 
     sequence: int
@@ -403,11 +409,13 @@ class Run:
     person_at: datetime | None = None
     doubted: bool = False
     role_written: bool = later(False)
-    """It has sent a change of a database's role."""
+    """The run has sent a change of a database member's role."""
 
     @property
     def committed(self) -> bool:
-        """It has changed a name or a role, or may have. Then it is finished, even if its source serves again."""
+        """Whether the run has, or may have, changed DNS or a database role. Such a run continues to its end even if its source
+        recovers.
+        """
         return self.dns_written or self.role_written
 
     @property

@@ -1,4 +1,4 @@
-"""Says in plain words what is wrong with an answer that has not the documented shape."""
+"""Explains in plain words why a response does not have the documented structure."""
 
 from failover.model.connections import why_it_broke
 from failover.model.text import one_line
@@ -7,7 +7,7 @@ SAID_MAX = 120
 
 
 def why_malformed(error: Exception) -> str:
-    """For the error that reading such an answer has raised: `the field 'spec' is missing`."""
+    """Describe an error raised while parsing a response, for example `the field 'spec' is missing`."""
     if isinstance(error, KeyError) and error.args:
         return one_line(f"the field {error.args[0]!r} is missing", SAID_MAX)
     if isinstance(error, RecursionError):

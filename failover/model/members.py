@@ -1,4 +1,8 @@
-"""The members of a steered DNS name: its owner's routing records, one for each cluster, which failover switches off and on."""
+"""The routing records ("members") of a steered DNS name. Another tool owns one for each cluster, and failover turns them off and
+on.
+
+`Resting` weights are the baseline weights, which a failback restores.
+"""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -11,22 +15,22 @@ Weight: TypeAlias = int | float
 
 
 class Routing(StrEnum):
-    """How the provider chooses among the members of a name."""
+    """How the provider chooses among the routing records of a DNS name."""
 
     WEIGHTED = "weighted"
     LATENCY = "latency"
     FAILOVER = "failover"
     SWITCHED = "switched"
-    """At a switch: a member has its owner's weight, or is off."""
+    """At a global load balancer or routing control: a member either has the weight that its owner set, or is off."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberRecord:
-    """One record of a member as its owner wrote it: `weight` and `check` are the resting ones.
+    """One routing record as its owner wrote it, so `weight` and `check` are the baseline values.
 
-    `targets`: addresses, or the host name of an alias or a CNAME. `watched`: the provider itself notices when it fails, by a
-    health check or by the health of an alias's target. `region`: of a latency record. `deleted_check`: its resting
-    check, if that was deleted while the member was off.
+    `targets`: addresses, or the host name of an alias or a CNAME. `watched`: the provider itself detects failures, by a health
+    check or by the health of an alias's target. `region`: of a latency record. `deleted_check`: the baseline health check, if
+    that was deleted while the record was off.
     """
 
     record_type: str
@@ -52,14 +56,14 @@ class Member:
     foreign: bool = False
     secondary: bool = False
     rank: int = later(0)
-    """At a switch: of the members that are on, only those with the lowest rank get clients."""
+    """At a global load balancer or routing control: only the enabled members with the lowest rank get clients."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resting:
-    """The weight to which a value returns, as the zone remembers it while failover has set another.
+    """The baseline weight of a value, which the zone stores while failover has set another weight.
 
-    `overwritten`: somebody has changed the member since, and `weight` is the one that they set.
+    `overwritten`: somebody has since changed the routing record, and `weight` is the weight that they set.
     """
 
     value: str
@@ -69,9 +73,9 @@ class Resting:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fallback:
-    """A member that should get no clients, and with which `server` answers all the same.
+    """A routing record that should get no clients, but that `server` still returns.
 
-    `unknown`: why it cannot be told whether servers do; `server` is then "".
+    `unknown`: why failover cannot tell whether servers return the record; `server` is then "".
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""One request for an application by its name, as a vantage has seen it. It is measurement, and never a vote."""
+"""The result of a vantage's request to an application's DNS name. Samples are used for measurement, and never count as votes."""
 
 from dataclasses import dataclass
 
@@ -7,9 +7,10 @@ from failover.model.ids import ApplicationName, ClusterName, VantageName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NameSample:
-    """`succeeded`: None if the vantage could not ask, as when its resolver is silent. A name without an address has failed.
+    """One request. `succeeded`: None if the vantage could not send it, for example because its resolver is silent; False if the
+    DNS name has no address.
 
-    `leads_to`: the clusters of all addresses that the resolver gave; none if these are no cluster's, as behind a proxy.
+    `leads_to`: the clusters of all resolved addresses; empty if the addresses belong to no cluster, as behind a proxy.
     """
 
     vantage: VantageName

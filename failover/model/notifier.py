@@ -17,9 +17,10 @@ class NotifierType(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Notifier:
-    """One receiver. `severities`: those that it gets. `applications`: () for all, and for conditions that name none.
+    """One receiver of notifications. `severities`, `applications`: filters. Empty `applications` means all, including conditions
+    that name none.
 
-    `otherwise`: the notifier that gets the messages which this one does not take. `heartbeat_s`: 0 for no heartbeat.
+    `otherwise`: the fallback notifier for messages that this notifier does not take. `heartbeat_s`: 0 for no heartbeat.
     """
 
     name: str
@@ -52,10 +53,10 @@ class MessageEvent(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Message:
-    """One message. All messages about one matter have the same `key` and `began`.
+    """One notification. All messages about one alert have the same `key` and `began`.
 
-    `title`: what happened, in a line. `details`: sentences, also on what automation does. `runbook`: a URL, or the name of a
-    file. `link`: the address of the live page. `valid_s`: how long a receiver may believe it without hearing it again.
+    `title`: what happened, in a line. `details`: sentences, including what automation does. `runbook`: a URL or a file name.
+    `link`: the address of the live page. `valid_s`: how long the message stays valid unless it is repeated.
     """
 
     key: str
