@@ -1,4 +1,7 @@
-"""The Secret of each part: whom it trusts, its certificate and its token."""
+"""Creates and renews each component's Secret, with its trusted CAs, certificate and token.
+
+A `part` is a component, such as the controller or etcd. A `site` is a cluster of the installation.
+"""
 
 import hashlib
 from collections.abc import Mapping
@@ -22,7 +25,7 @@ LOCAL_MEMBER = f"failover-etcd.{NAMESPACE}.svc"
 
 
 def alias_of(cluster: str) -> str:
-    """The chart's name for a member, which outlasts its load balancer."""
+    """Return the chart's host name for an etcd member, which stays the same if its load balancer is replaced."""
     return f"failover-member-{hashlib.sha256(cluster.encode()).hexdigest()[:8]}"
 
 
@@ -34,7 +37,7 @@ def peer_urls(address: Mapping[str, Any]) -> list[str]:
 
 
 class InstallKeys:
-    """Raises Stop if a certificate is needed and the CA's key is not on this machine."""
+    """The installation's certificates and tokens. Raises Stop if a certificate is needed and this machine lacks the CA's key."""
 
     def __init__(self, layout: Layout, folder: Path, fleet: str, wanted: Installing) -> None:
         self._folder, self._fleet, self._renew = folder, fleet, wanted.renew or wanted.new_ca
@@ -69,7 +72,7 @@ class InstallKeys:
         return self._tokens[site, part].decode().strip()
 
     def news(self, site: Site) -> list[str]:
-        """The plan's words for the changes to this cluster's Secrets."""
+        """Describe the changes to this cluster's Secrets, for the plan."""
         found = ["new certificates"] if any(one is site for one, _ in self._needing()) else []
         return found or (
             ["Secrets"]
@@ -78,7 +81,7 @@ class InstallKeys:
         )
 
     def make_authority(self) -> bool:
-        """Unless there is one. Returns whether a part that has a Secret has yet to trust it."""
+        """Create a CA if one is needed. Returns whether any existing Secret does not trust the CA yet."""
         if self._authority is None and self._needing():
             self._authority = ca_file.make_authority(self._folder, self._fleet)
         ours = self._authority
@@ -88,7 +91,7 @@ class InstallKeys:
         )
 
     def write(self, *, trust_only: bool = False) -> None:
-        """`trust_only`: no certificate changes yet, because not every part would take it."""
+        """Write the Secrets. `trust_only`: keep the old certificates, because some components would reject new ones."""
         needing = [] if trust_only else self._needing()
         for (site, part), held in self._held.items():
             content = self._content(site, part)

@@ -13,7 +13,7 @@ EVENTS_SHOWN, MESSAGE_MAX = 10, 400
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodEvent:
-    """Its texts are safe to print. `container`: the name of the container that it concerns, or ""."""
+    """An event whose texts are safe to print. `container`: the affected container's name, or ""."""
 
     type: str
     reason: str
@@ -37,7 +37,7 @@ def read_events(site: Site, item: Data) -> list[PodEvent] | str:
 
 
 def _last_seen(event: Data) -> str:
-    """In whole seconds. Within a second, the order of the list counts: an event's name ends with the time of its creation."""
+    """Return the event's time in whole seconds. Ties keep list order, as event names end with their creation time."""
     series = event.get("series") or {}
     return str(series.get("lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime") or "")[
         :19

@@ -1,4 +1,4 @@
-"""Brings the kubeconfigs and keys that the policy names to the controllers, as one Secret."""
+"""Delivers the kubeconfigs and keys that the policy names to the controllers, as one Secret."""
 
 import base64
 import hashlib
@@ -29,7 +29,7 @@ def names_in(policy: Policy) -> set[str]:
 
 
 def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
-    """By their bare names. A file that this machine lacks is taken from a controller. Raises Stop, LocalFault."""
+    """Read the policy's files, keyed by base name. A file missing here comes from a controller. Raises Stop, LocalFault."""
     if inside := [one.name for one in policy.fleet.clusters if one.access.in_cluster]:
         raise Stop(
             exit_codes.USAGE,
@@ -69,9 +69,9 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
 
 
 def keep_newer(files: dict[str, bytes], controllers: Sequence[Site], insisted: Collection[str]) -> list[str]:
-    """Puts the controllers' version in the place of each file that they have replaced before. Returns a sentence for each.
+    """Replace outdated local versions in `files` with the controllers' newer versions. Returns a notice for each.
 
-    Raises Stop if `insisted`, the names from --older-file, has one that the policy lacks.
+    `insisted`: the exceptions named by --older-file. Raises Stop if the policy has no such file.
     """
     if unknown := sorted(set(insisted) - files.keys()):
         raise Stop(
@@ -95,7 +95,7 @@ def keep_newer(files: dict[str, bytes], controllers: Sequence[Site], insisted: C
 
 
 def _line(name: str, data: bytes) -> str:
-    """Line ends and spaces around a key do not make it another one."""
+    """Return a file's digest and name. The digest ignores line endings and surrounding spaces."""
     return f"{hashlib.sha256(b' '.join(data.split())).hexdigest()} {name}"
 
 
@@ -131,7 +131,7 @@ def lacking(site: Site, files: Mapping[str, bytes]) -> list[str]:
 
 
 def deliver(site: Site, files: Mapping[str, bytes], *, only: bool = False) -> None:
-    """`only`: other files go. A changed annotation makes the kubelet bring a Secret's new content at once."""
+    """Write the files to the Secret, and annotate the pods so that the kubelet refreshes it at once. `only`: remove other files."""
     held = site.secret("files")
     wanted = dict(files) if only else held | dict(files)
     before = held.get(REPLACED, b"").decode().splitlines()

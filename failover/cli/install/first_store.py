@@ -1,4 +1,4 @@
-"""Makes the first store, from a backup, from this machine's own or from nothing, and sends it to controllers that wait for one."""
+"""Sends new controllers their initial store: a backup, this machine's existing store, or an empty store."""
 
 import asyncio
 import json
@@ -33,7 +33,7 @@ ASKING_S, SENDING_S = 5.0, 600.0
 
 
 def local_entries(place: Place, fleet: str) -> int | None:
-    """The length of the journal, if this machine has an SQLite store of this fleet. Raises Stop while a controller acts with it."""
+    """Return the journal length of this fleet's local SQLite store, or None. Raises Stop while a leader uses that store."""
     if not (place.state / FILE_NAME).exists():
         return None
     with open_reader(place.state) as reader:
@@ -49,14 +49,14 @@ def local_entries(place: Place, fleet: str) -> int | None:
 
 
 def waits(site: Site, ca: str, token: str) -> bool:
-    """Raises OSError, HTTPException."""
+    """Whether the controller is waiting for its initial store. Raises OSError, HTTPException."""
     return bool(_ask(site, ca, token, "GET", None).get("waiting"))
 
 
 def send(
     place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path | None, revoked: Collection[str]
 ) -> None:
-    """Without a backup, this machine's store is sent and then set aside. Raises Stop, OSError, HTTPException."""
+    """Send the backup, or else any local store, which is then set aside. Raises Stop, OSError, HTTPException."""
     own = backup is None and local_entries(place, fleet) is not None
     with tempfile.TemporaryDirectory(prefix="failover-") as name:
         file = Path(name) / FILE_NAME

@@ -1,4 +1,7 @@
-"""Chooses each cluster's image: one for all, and another where `--image CLUSTER=IMAGE` has named one. Names etcd's image."""
+"""Chooses each cluster's failover image, and describes the etcd image for the plan.
+
+All clusters share one image, unless `--image CLUSTER=IMAGE` gives a cluster its own.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -47,7 +50,7 @@ def etcd_image_sentences(sites: Sequence[Site]) -> Iterator[str]:
 
 
 def choose_images(layout: Layout, given: tuple[str, ...], record: Record | None) -> dict[Site, Data]:
-    """The values `image` and `ownImage` of each. Raises Stop."""
+    """Return each cluster's Helm values `image` and `ownImage`. Raises Stop."""
     named = by_site(layout.sites, [one for one in given if "=" in one], "--image")
     common = next((one for one in reversed(given) if one and "=" not in one), "")
     own = {site: image for site in layout.sites if (image := _own_image(site, record))}
@@ -79,7 +82,7 @@ def _own_image(site: Site, record: Record | None) -> str:
 def _usual_image(
     layout: Layout, own: dict[Site, str], named: dict[Site, list[str]], record: Record | None, *, needed: bool
 ) -> str:
-    """The one of the controllers without an image of their own. They differ after an interrupted upgrade."""
+    """Return the image shared by controllers without their own. An interrupted upgrade can leave several."""
     sites = [one for one in layout.controllers if one not in own and not named[one]]
     images = {
         str(one["image"])

@@ -21,9 +21,9 @@ def check_overrides(names: Collection[str]) -> None:
 
 
 def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
-    """(rule, sentence). `replaced`: a cluster that the person calls lost.
+    """Yield (rule, message) for each unhandled outage and running run. `replaced`: a cluster that the user declares lost.
 
-    Without an acting controller no run goes on, and `install` may be the remedy.
+    Without a leader no run progresses, and `install` may be the remedy.
     """
     if not is_current(status):
         if any(one["name"] == replaced and one["serves"] for one in status["clusters"]):

@@ -1,4 +1,7 @@
-"""Runs in a pod: tries the paths from its cluster, or replaces a member of etcd. It ends with one line for each problem."""
+"""Runs in a pod to test network paths from its cluster, or to replace an etcd member.
+
+The pod's termination message has one line for each problem.
+"""
 
 import asyncio
 import json
@@ -15,7 +18,7 @@ WITHIN_S = 8.0
 
 
 def how_to_open(host: str, for_whom: str = "") -> str:
-    """A load balancer of AWS is internal unless its Service says otherwise."""
+    """Return advice on opening a port. An AWS load balancer is internal unless its Service says otherwise."""
     scheme = ", and see that its Service has `aws-load-balancer-scheme: internet-facing` (docs/guides/eks.md)"
     return f"open that port{for_whom}{scheme if '.elb.' in host else ''}"
 
@@ -73,7 +76,7 @@ async def _replace(order: dict[str, Any]) -> str:
 
 
 async def problems(order: dict[str, Any]) -> list[str]:
-    """One kind after the other: the imports for a reading would use up the time of a connection."""
+    """Run the tasks one kind at a time, because the slow imports for `read` would time out the connection tests."""
     found = []
     for kind, attempt in (("reach", _reach), ("read", _read)):
         found += await asyncio.gather(*(attempt(*one) for one in order.get(kind, ())))

@@ -1,4 +1,4 @@
-"""`failover install`: its plan, and its steps in their order."""
+"""`failover install`: shows the plan, then runs the installation steps in order."""
 
 import http.client
 from collections.abc import Iterator
@@ -106,7 +106,7 @@ def install(place: Place, wanted: Installing) -> int:
 
 
 class Installer:
-    """Reads all that the plan needs. Raises Stop, PolicyError, TargetError."""
+    """Runs one installation. The constructor reads the plan's inputs. Raises Stop, PolicyError, TargetError."""
 
     def __init__(self, place: Place, wanted: Installing, layout: Layout, result: LoadResult) -> None:
         self._place, self._wanted, self._layout = place, wanted, layout
@@ -188,7 +188,7 @@ class Installer:
         return conclusion.for_other_clients(self._client_before, self._client.context)
 
     def _restarts_a_controller(self) -> bool:
-        """Or its member of etcd. With GitOps, the other tool restarts them for new values."""
+        """Whether a controller or etcd member would restart. With GitOps, restarts for new values are the other tool's."""
         return any(
             (site.runs("controller") or site.runs("etcd"))
             and (
@@ -353,7 +353,7 @@ class Installer:
         return any(one["acting"] for one in self._hellos().values())
 
     def _needs_push(self) -> bool:
-        """Only for what concerns the installation: an upgrade from an old folder must not take back other people's pushes."""
+        """Whether the policy's installation settings changed. Ignores the rest, lest an old folder undo other people's pushes."""
         fetch_policy.cache_clear()
         return _installed_part(load_bundle(fetch_policy(self._remote()).bundle).policy) != _installed_part(
             load(self._place.policies, elsewhere=True).policy
@@ -449,7 +449,7 @@ class Installer:
         )
 
     def _seed(self) -> Iterator[str]:
-        """Only if every controller waits: one that has a store of its own brings that to etcd itself."""
+        """Send the initial store if every controller waits. A controller that has a store copies it to etcd itself."""
         if self._is_led():
             return
         ca, waiting = self._credentials.trust.decode(), []

@@ -1,4 +1,4 @@
-"""Keeps two installations apart, by a Lease in each cluster."""
+"""Prevents concurrent installation commands, using a Lease in each cluster."""
 
 import asyncio
 import time
@@ -18,7 +18,7 @@ RENEW_S, ABANDONED_S = 2.0, 8.0
 
 @contextmanager
 def locked(sites: Iterable[Site]) -> Iterator[None]:
-    """Raises Stop while another command is at work. What a killed Helm has left half-way is taken back."""
+    """Lock the clusters, and remove pending releases left by a killed Helm. Raises Stop if another command has a lock."""
     with ExitStack() as stack:
         for site in sorted(sites, key=lambda one: one.name):
             stack.enter_context(_lease(site))

@@ -163,7 +163,7 @@ def _containers(pod: Data) -> list[Data]:
 
 
 def _name(pod: Data) -> str:
-    """Each attempt of a check has a pod with a new name. Without its random end, a sentence about it is printed once."""
+    """Return the pod's name without a check's random suffix, so that retries do not repeat a message."""
     return f"pod {re.sub('(?<=^failover-check)-[0-9a-f]+$', '', pod['metadata']['name'])}"
 
 

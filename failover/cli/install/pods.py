@@ -1,4 +1,4 @@
-"""Runs short-lived pods for checks: a trial of each image, and of the paths between the clusters."""
+"""Runs short-lived pods that test each image and the network paths between the clusters."""
 
 import json
 import secrets
@@ -33,7 +33,7 @@ def _templates(site: Site) -> dict[str, Data]:
 
 
 def _pod(template: Data, containers: Sequence[Data], volumes: Sequence[Data]) -> Data:
-    """It has the account and the bounds of the part that it stands for. No Service selects it."""
+    """Build a check pod with the component's service account and constraints. No Service selects the pod."""
     labels = {key: value for key, value in template["metadata"]["labels"].items() if key != "failover/serves"}
     metadata = {
         **template["metadata"],
@@ -75,9 +75,9 @@ def refused_pods(site: Site) -> Iterator[str]:
 
 
 def try_images(sites: Sequence[Site], timeout_s: float) -> None:
-    """Starts each image once in each cluster, before any pod that runs is replaced. Raises Stop.
+    """Start each image once in each cluster, before any running pod is replaced. Raises Stop.
 
-    Sets the value `architecture` to that of the node where ours runs. Where it fails, nodes of other architectures get their turn.
+    Sets the value `architecture` from the node that ran failover's image. After a failure, tries nodes of other architectures.
     """
     untried = {site: _other_architectures(site) for site in sites}
     while True:
@@ -116,7 +116,7 @@ def _trial(site: Site) -> Data | None:
 
 
 def _other_architectures(site: Site) -> list[str]:
-    """Those of the nodes that the person's selector allows, but the one that is set."""
+    """Return the architectures that the user's node selector allows, except the one already set."""
     selector = site.chart_values["nodeSelector"].items()
     labels = (one["metadata"].get("labels", {}) for one in site.nodes())
     found = {one[ARCHITECTURE] for one in labels if ARCHITECTURE in one and selector <= one.items()}
@@ -124,7 +124,7 @@ def _other_architectures(site: Site) -> list[str]:
 
 
 def _architecture_under(site: Site, pod: Data) -> str:
-    """Reads its node anew: an autoscaler may have added it for this pod."""
+    """Return the architecture of the pod's node. Reads the node again, since an autoscaler may have just added it."""
     name = pod["spec"].get("nodeName")
     node = wait(site.cluster.read(f"/api/v1/nodes/{name}")) if name else None
     return str((node or {}).get("metadata", {}).get("labels", {}).get(ARCHITECTURE, ""))

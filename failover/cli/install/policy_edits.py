@@ -1,4 +1,4 @@
-"""Writes the vantages, the ranges of their references, and the digests of heartbeats into the policy files. The rest of each file stays as it is."""
+"""Adds vantages, their references' address ranges and heartbeat token digests to the policy files, preserving all other text."""
 
 import ipaddress
 import re
@@ -66,7 +66,7 @@ def _vantages(
     outside: Mapping[str, str],
     references: list[Data],
 ) -> list[Data]:
-    """A vantage without references gets those of another."""
+    """Return the updated vantage list. A vantage without references inherits another vantage's."""
     known = {one["name"]: one for one in before}
     ours: dict[str, Data] = {}
     for site in layout.sites:

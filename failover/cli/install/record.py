@@ -31,7 +31,7 @@ def uninstalling(context: str) -> str:
 
 
 def folder_of(state: Path, fleet: str) -> Path:
-    """It also holds the CA."""
+    """Return the local directory for a fleet's installation record and CA."""
     return state / "installations" / fleet
 
 

@@ -23,7 +23,7 @@ from failover.store.reader import has_store, open_reader
 from failover.store.schema import FILE_NAME
 
 MARK = "restore"
-"""The Secret failover-restore stands beside each controller from the first deletion until the backup is in place."""
+"""The Secret failover-restore exists in each controller's cluster from the first deletion until the backup is in place."""
 UNFINISHED = "The restore has not ended, and the earlier store may be deleted: do not count on a failover. The same command goes on from here."
 RESTORED = "The backup is in place. `failover install` without --restore finishes the checks."
 """The last sentence of a command that stops before, or after, the controllers have the backup."""
@@ -52,7 +52,7 @@ def check_options(wanted: Installing) -> None:
 
 
 def chosen_backup(layout: Layout, wanted: Installing, fleet: str, folder: Path) -> Backup | None:
-    """None without `--restore`. A scheduled backup is first copied into `folder`. Raises Stop."""
+    """Return the verified backup, or None without `--restore`. Downloads a scheduled backup into `folder`. Raises Stop."""
     if not wanted.restore:
         return None
     directory, (cluster, _, name) = Path(wanted.restore), wanted.restore.rpartition(":")
@@ -115,7 +115,7 @@ def unmark(sites: Sequence[Site]) -> None:
 
 
 def refuse_after_interruption(sites: Sequence[Site]) -> None:
-    """Without `--restore`, the controllers would begin an empty store. Raises Stop."""
+    """Raises Stop after an interrupted restore, because without `--restore` the controllers would start with an empty store."""
     for about in filter(None, (one.secret(MARK).get("about") for one in sites)):
         raise Stop(
             exit_codes.REFUSED,
