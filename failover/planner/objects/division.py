@@ -1,4 +1,4 @@
-"""Divides the replicas of a deploy among clusters. Replicas that run stay; only the difference is placed, or taken away."""
+"""Divides a deploy's replicas among clusters, adding or removing only the change in count. `resting` replicas are the baseline."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -53,7 +53,7 @@ class Division:
     on_new_nodes: Mapping[ClusterName, int] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     standby: frozenset[ClusterName] = frozenset()
-    """Clusters that run it for their API server alone."""
+    """Clusters that run the workload only to answer their API server's webhook calls."""
     frozen: frozenset[ClusterName] = frozenset()
     """Clusters that do not get the version."""
     waits_for: tuple[ClusterName, ...] = ()
@@ -61,7 +61,7 @@ class Division:
 
     @property
     def serving(self) -> list[ClusterName]:
-        """The clusters in which it serves clients afterwards."""
+        """The clusters in which the workload serves clients after the deploy."""
         return [name for name, replicas in self.after.items() if replicas and name not in self.standby]
 
     @property
@@ -71,7 +71,7 @@ class Division:
 
     @property
     def meaning(self) -> str:
-        """`9 in all clusters`."""
+        """Describes the desired count, for example `9 in all clusters`."""
         if self.written is None:
             return "as many as its autoscaler wants"
         if self.each:
@@ -91,7 +91,7 @@ def divide(
     targets: Eligibility,
     held: Mapping[ApplicationName, Collection[ClusterName]],
 ) -> dict[ApplicationName, list[Division]]:
-    """The divisions of all workloads. New replicas of all applications are placed together, because they share the room.
+    """Returns the divisions of all workloads. New replicas are placed together, because applications share capacity.
 
     `held`: the clusters that do not get the version. Their replicas count, and do not change.
     """
@@ -162,7 +162,7 @@ def _with_residence(fleet: FleetView, deployed: tuple[Application, Release], ite
 def _started(
     fleet: FleetView, application: Application, workload: Workload, held: Collection[ClusterName]
 ) -> Division:
-    """An autoscaler sizes the workload. It does nothing at 0 replicas, so a new or stopped one gets its first, except in a reserve."""
+    """Gives a new or stopped autoscaled workload one replica, except in reserve clusters: an autoscaler does nothing at 0."""
     before, after, active = {}, {}, _active(fleet, application, workload, held)
     restarts = _restarts_in(fleet, application, workload, active)
     for rule in workload.placement:
@@ -303,7 +303,7 @@ def _case(
 
 
 def _off_rest(fleet: FleetView, application: Application, item: Division) -> Mapping[ClusterName, int]:
-    """The resting replicas of a workload that runs have moved, if the deploy leaves its total as it is. The deploy steps towards them."""
+    """Returns the baseline replicas to move towards, if runs have moved the workload and the deploy keeps its total."""
     replicas = resting_of(fleet, application).get(item.workload.ref)
     if replicas is None or item.each or replicas.total != item.written:
         return {}
@@ -313,7 +313,7 @@ def _off_rest(fleet: FleetView, application: Application, item: Division) -> Map
 def _below_rest(
     fleet: FleetView, application: Application, item: Division, found: Candidates
 ) -> dict[ClusterName, int]:
-    """The resting replicas of those candidates that run fewer, within the limits of their rules."""
+    """Returns the baseline replicas of candidate clusters that run fewer, within their placement limits."""
     resting = _off_rest(fleet, application, item)
     return {
         name: count
@@ -394,7 +394,7 @@ def _settled(
 def _down_to_their_shares(
     item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
 ) -> Division | None:
-    """The division if a surplus stands in clusters that the deploy cannot change. The others keep their shares, for their own clients."""
+    """Returns the division if unchangeable clusters hold surplus replicas. Other clusters keep their shares for their clients."""
     if not item.written or sum(item.after.values()) <= item.written:
         return None
     shares = resting or divided(item.written, item.workload, item.before, {})
@@ -420,7 +420,7 @@ def _for_clients(fleet: FleetView, application: Application, item: Division) -> 
 def _without_idle_surplus(
     fleet: FleetView, application: Application, item: Division, open_to: Sequence[ClusterName], *, least: int
 ) -> Division:
-    """During a move, clusters that get no clients give first, down to their shares: the others carry the clients of those that are away."""
+    """During a move, first scales clusters without clients down to their shares: the other clusters carry the moved clients."""
     after, written = dict(item.after), item.written or 0
     if sum(after.values()) <= written or all(rule.cluster in after for rule in item.workload.placement):
         return item
@@ -449,12 +449,12 @@ def _less(
 
 
 def _pressure(rule: PlacementRule, replicas: int) -> tuple[int, float]:
-    """Clusters of later groups give first, then those with the most replicas for their weight."""
+    """Ranks clusters for removing replicas: later placement groups first, then the most replicas per weight."""
     return rule.group, replicas / rule.weight if rule.weight else float("inf")
 
 
 def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Division]) -> Iterator[str]:
-    """Says which defaults apply, why clusters stay empty, and which of them are torn afterwards."""
+    """Yields notes on defaults, on empty clusters, and on clusters that will run only part of the application."""
     yield from dict.fromkeys(note for item in divisions for note in item.notes)
     yield from (f"{item.workload.ref} is to run {item.meaning}" for item in divisions if item.waits_for)
     if drained := sorted(drained_without(fleet, application)):

@@ -1,7 +1,7 @@
-"""Plans the removal of applications' objects, backwards through the order of creation.
+"""Plans the removal of applications' Kubernetes objects, in reverse order of creation.
 
-The snapshot holds exactly the objects that shall go, and the plan shows the fate of each. A cluster that cannot be asked delays no
-other: it is owed the removal.
+The snapshot holds exactly the objects to remove, and the plan shows what happens to each (its `Fate`). An unreachable cluster
+delays no other cluster: its removal stays pending.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -23,20 +23,20 @@ from failover.planner.records.record_changes import clusters_behind, zone_unread
 from failover.planner.steps.builder import ApplicationSteps
 
 DATA = "data"
-"""The rule that a person overrides to delete what holds data."""
+"""The rule that a person overrides to delete objects that hold data."""
 
 Fates = Mapping[ClusterName, Sequence[Fate]]
 
 WEBHOOKS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
-"""They go first: a webhook whose server has failed refuses the deletion of other objects."""
+"""These kinds are deleted first, because a webhook with a failed server blocks the deletion of other objects."""
 JUST_BEFORE = {"APIService": "Deployment"}
-"""An APIService serves other objects, and a workload serves it."""
+"""An APIService is deleted after the objects that it serves, and just before the workload behind it."""
 JUST_AFTER = {"PersistentVolume": "PersistentVolumeClaim", "VolumeAttributesClass": "PersistentVolumeClaim"}
 """A finalizer of Kubernetes holds these kinds as long as a claim uses them."""
 
 
 def plan_removal(fleet: FleetView) -> list[ApplicationSteps]:
-    """One part for each application that the request names. The objects of one that is left out stay, and keep their namespace."""
+    """Returns one plan part per requested application. An application that is left out keeps its objects and their namespace."""
     names = fleet.request.applications
     fates = _fates(fleet, names)
     parts = {name: _part(fleet, name, fates) for name in names}
@@ -121,7 +121,10 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
 
 
 def _unanswered(fleet: FleetView, name: ApplicationName) -> tuple[Refusal, ...]:
-    """An object without a known UID can neither be deleted nor ordered to go later, so the command does not exit with 0 (I42)."""
+    """Reports objects whose create request got no answer, so that the command does not exit with 0 (I42).
+
+    Without a UID, an object can be neither deleted nor scheduled for later deletion.
+    """
     objects = [
         f"{row.ref} in {reading.cluster}"
         for reading in fleet.snapshot.objects
@@ -164,7 +167,7 @@ def _step(cluster: ClusterName, fate: Fate) -> ObjectStep:
 
 
 def _refusal_if_operator_goes(name: ApplicationName, fates: Fates) -> Refusal | None:
-    """Why nothing may go: an object stays for its data, and could not be deleted later without its operator."""
+    """Refuses the removal if an object is kept for its data and could not be deleted later without its operator."""
     for cluster, found in fates.items():
         own = [fate for fate in found if fate.owned.application == name]
         if not any(runs_pods(one.owned.ref) and one.action is ObjectAction.DELETE for one in own):
@@ -193,7 +196,7 @@ def _readings_with_deletions(fleet: FleetView, rows: list[ObjectRow]) -> list[Cl
 
 
 def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
-    """Why nothing may be pruned yet: pods of an earlier version may still run."""
+    """Refuses a prune while pods of an earlier version may still run."""
     facts = [
         sentence
         for reading in _readings_with_deletions(fleet, rows)
@@ -209,7 +212,7 @@ def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[Objec
 
 
 def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
-    """Why the objects must stay: they may have moved to manifests that cannot be read."""
+    """Refuses the removal if the objects may have moved to manifests that cannot be read."""
     unread = {one for reading in _readings_with_deletions(fleet, rows) for one in reading.removal.unread}
     if not unread:
         return None
@@ -218,7 +221,7 @@ def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[Objec
 
 
 def _published(fleet: FleetView, application: Application, clusters: set[ClusterName]) -> Refusal | None:
-    """Why the objects must stay: names still send clients to these clusters, or a zone cannot be read."""
+    """Refuses the removal if DNS still sends clients to these clusters, or a zone cannot be read."""
     found: list[str] = []
     for name in application.dns:
         if name.zone not in fleet.zones:
@@ -239,7 +242,7 @@ def _published(fleet: FleetView, application: Application, clusters: set[Cluster
 def _refusal_if_still_needed(
     fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]
 ) -> Refusal | None:
-    """Why the objects must stay: those of another application need them."""
+    """Refuses the removal if another application's objects need these objects."""
     going = {(row.cluster, row.object) for row in rows if row.action is ObjectAction.DELETE and row.applied}
     users = {
         f"{one.user} of {one.by} needs {one.object}"
@@ -253,9 +256,9 @@ def _refusal_if_still_needed(
 
 
 def backwards(steps: Iterable[ObjectStep]) -> tuple[ObjectStep, ...]:
-    """Orders the removals in one cluster: backwards through the order of creation, over all applications of the command.
+    """Returns one cluster's removal steps in reverse order of creation, across all applications of the command.
 
-    The steps in their order. Each stage begins when the objects of the stage before it are gone.
+    Each stage begins when the objects of the previous stage are gone.
     """
     ordered: list[ObjectStep] = []
     before: tuple[StepId, ...] = ()

@@ -1,4 +1,4 @@
-"""Makes the steps of a deploy that change replicas, and finds what its waits observe in each cluster."""
+"""Builds a deploy's scaling steps, and lists the workloads and objects that the deploy waits for in each cluster."""
 
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -1,7 +1,7 @@
-"""Keeps the *residents* running: workloads that serve a webhook or an APIService, and their helpers.
+"""Keeps "residents" running: workloads that serve a webhook or an APIService, and their helpers.
 
-Every cluster that holds the registration runs a replica of them. In a standby cluster that replica serves no client, so plans
-count the cluster as empty, and never take the replica away.
+Every cluster with the webhook configuration or APIService runs a replica of each resident. In a standby cluster that replica
+serves no client, so plans count the cluster as empty but never remove the replica.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -20,7 +20,7 @@ WHY = "the API server calls it"
 
 
 def is_resident(workload: Workload) -> bool:
-    """A single writer is none: it cannot run in every cluster."""
+    """Whether the workload is a resident. A single writer never is, because it cannot run in every cluster."""
     released = workload.released
     return released is not None and released.resident and not workload.has_single_writer(by_volume=False)
 
@@ -54,7 +54,7 @@ def on_standby(application: Application, states: StatesByPlace) -> list[Workload
 
 
 def as_empty(state: WorkloadState) -> WorkloadState:
-    """A resident on standby as plans count it."""
+    """Returns the state with 0 replicas, which is how plans count a resident in a standby cluster."""
     return replace(state, wanted=0, ready=0, pods=0, on_nodes=0, refused=0, waiting=())
 
 
@@ -91,7 +91,7 @@ def keep_residents(
 
 
 def _without(needs: Iterable[StepId], dropped: Mapping[StepId, tuple[StepId, ...]]) -> tuple[StepId, ...]:
-    """The needs, with those of each dropped step in its place."""
+    """Returns `needs`, with each dropped step replaced by that step's own dependencies."""
     found = (_without(dropped[one], dropped) if one in dropped else (one,) for one in needs)
     return tuple(dict.fromkeys(one for some in found for one in some))
 
@@ -132,7 +132,7 @@ def wait_for_servers(
 
 
 def after_their_replicas(steps: Iterable[Step], waits: Collection[StepId | None]) -> tuple[Step, ...]:
-    """The steps, in which each of these waits for servers follows the steps that start them."""
+    """Returns the steps, with each of `waits` depending on the steps that start its webhook servers."""
     steps = tuple(steps)
     grown = [one for one in steps if isinstance(one, ScaleStep) and one.after > one.before]
 

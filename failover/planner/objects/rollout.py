@@ -1,7 +1,7 @@
-"""Brings a changed version to one cluster first, then to one region after the other, and waits until each has rolled it out.
+"""Rolls a changed version out in waves: one cluster first, then one region at a time, waiting for each rollout.
 
-Each wave begins once the one before has run the new version for a while, and its clients were served (I38). A version that only
-creates objects goes everywhere at once.
+A wave begins once the previous wave has served clients with the new version for the soak time (I38). A version that only
+creates objects goes to all clusters at once.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -66,9 +66,10 @@ def waves_of(
     one_by_one: bool,
     held: Collection[ClusterName] = (),
 ) -> Waves:
-    """The clusters in the order of the rollout; none if all go at once.
+    """Returns the clusters grouped into waves, or [] if all are deployed at once.
 
-    `changed`: have an earlier version. `lacking`: only get new objects. `one_by_one`: objects are replaced, which interrupts service.
+    `changed` clusters have an earlier version; `lacking` clusters only get new objects. `one_by_one`: objects are replaced,
+    which interrupts service.
     """
     proving = [
         name for name in _proving(fleet, application, release, [*changed, *lacking]) if name not in held
@@ -184,8 +185,9 @@ def sentence_of(waves: Waves, waits: Sequence[WaitReadyStep], watched: Mapping[C
 def _proving(
     fleet: FleetView, application: Application, release: Release, others: Collection[ClusterName]
 ) -> list[ClusterName]:
-    """Clusters that have this version from an earlier deploy which did not come to a good end: it still has to prove itself there. One
-    that cannot be asked delays no other.
+    """Returns the clusters that got this version from an unsuccessful deploy, where the version must still pass its soak.
+
+    Unreachable clusters are left out, so they delay no other cluster.
     """
     if (application.name, release.version) not in fleet.snapshot.unproven:
         return []

@@ -1,4 +1,4 @@
-"""Finds the clusters that serve an application once a plan is carried out, as opposed to its standbys."""
+"""Finds the clusters that serve an application after a plan is carried out, as opposed to its standby clusters."""
 
 from collections.abc import Callable, Sequence
 

@@ -1,4 +1,7 @@
-"""What each object of an application is in a cluster: missing, as wanted, different, or not ours."""
+"""Compares an application's desired objects with those in a cluster.
+
+The result for each object is its `standing`, for example missing, the same, different, or not managed by failover.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -19,7 +22,7 @@ from failover.model.text import some
 
 
 def standing_of(wanted: WantedObject, state: ObjectState | None, owned: OwnedObject | None) -> ObjectStanding:
-    """What one wanted object is. The UID decides what is ours; labels are only a hint."""
+    """Classifies one desired object. The UID decides whether failover manages the object; labels are only a hint."""
     if state is None:
         return ObjectStanding.UNKNOWN if given(wanted, owned) else ObjectStanding.OWED
     if wanted.traits.job is not None and (found := _of_job(wanted, state, owned)):
@@ -56,8 +59,9 @@ def _of_job(
 
 
 def given(wanted: WantedObject, owned: OwnedObject | None) -> bool:
-    """Whether the ledger says that this version was applied. A Namespace is used, and has no row. No cluster is owed an
-    object that only a deploy brings.
+    """Whether no apply is pending, because the ledger records this version as applied.
+
+    Always true for a Namespace, which is shared and has no ledger row, and for an object that only a deploy applies.
     """
     return (
         wanted.ref.kind == "Namespace"
@@ -69,7 +73,9 @@ def given(wanted: WantedObject, owned: OwnedObject | None) -> bool:
 def rows_of(
     application: ApplicationName, wanted: Iterable[WantedObject], seen: ClusterObjects
 ) -> tuple[ObjectRow, ...]:
-    """All objects of an application in one cluster: the wanted ones in their order, then what is ours and no longer wanted."""
+    """Returns a row for each of an application's objects in one cluster: desired objects in order, then managed objects no longer
+    desired.
+    """
     states = {state.ref: state for state in seen.states}
     owned = {row.ref: row for row in seen.owned if row.application == application}
     gone = {state.ref.name for state in seen.states if state.ref.kind == "Namespace" and not state.exists}
@@ -104,9 +110,10 @@ def rows_of(
 
 
 def without_settled(plan: Plan) -> Plan:
-    """The plan as a run keeps it: without objects of which there is nothing to say. There may be 100,000. Its hash is the same.
+    """Returns the plan to store with a run, without the rows of unchanged objects, which may number 100,000. The hash stays the
+    same.
 
-    Workloads stay: a guard looks there whether a manifest names what a scale step changes.
+    Workload rows stay, because a guard uses them to check that a manifest names the workload of a scale step.
     """
     return replace(plan, applications=tuple(map(_without_settled, plan.applications)))
 

@@ -1,7 +1,7 @@
-"""Translates between the planner and the placement engine: clusters and workloads in, replicas and reasons out.
+"""Converts the planner's clusters and workloads to the placement engine's input, and its solution to replica counts and reasons.
 
-The engine knows sites and demands only; clusters, verdicts and modes stay here. numpy is imported when something has
-to be placed: `status` and most commands never need it.
+The engine knows only sites (clusters) and demands (workloads), not verdicts or modes. A `case` is one workload's placement
+request, and `room` is free capacity. numpy is imported lazily, because `status` and most commands place nothing.
 """
 
 from collections.abc import Mapping, Sequence
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 GIB = 1 << 30
 ROUNDS_MAX = 3
-"""After these, what still does not fit shows as replicas that cannot start."""
+"""The limit on repeated solves. Replicas that still do not fit are later reported as unable to start."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +63,7 @@ class JointPlacement:
 def place_jointly(
     fleet: FleetView, cases: Sequence[PlacementRequest], free: FreeCapacity, targets: Eligibility
 ) -> JointPlacement:
-    """Place everything that the cases lost, by tier, under the capacity that they share."""
+    """Places the lost replicas of all cases together, in tier order, within their shared free capacity."""
     lost = [case for case in cases if case.loss.replicas and case.candidates and not case.closed]
     if not lost:
         return JointPlacement()
@@ -113,7 +113,7 @@ def _solve(asked: joint.EngineProblem) -> "ArraySolution":
 def _solve_on_nodes(
     asked: joint.EngineProblem, lost: Sequence[PlacementRequest], free: FreeCapacity
 ) -> "ArraySolution":
-    """The engine's answer, asked again with lower maximums while workloads share too little room."""
+    """Solves the problem, and solves again with lower maximums while the workloads together do not fit the nodes."""
     solution = _solve(asked)
     for _ in range(ROUNDS_MAX):
         making_room = frozenset(row.site for row in solution.shed)
@@ -158,9 +158,9 @@ def problem_of(
 def site_of(
     fleet: FleetView, entry: ClusterEntry, free: FreeCapacity, targets: Eligibility, *, yields: bool
 ) -> joint.EngineSite:
-    """A cluster with its free capacity, less what unfinished runs will use; closed if it is no eligible target.
+    """Returns a cluster as an engine site, less the capacity that unfinished runs will use. An ineligible cluster is closed.
 
-    `yields`: replicas there may make room, so the size of its largest node is the limit, not what is free on it.
+    `yields`: running replicas may be removed, so the largest node's full size is the limit, not its free capacity.
     """
     seen, refusal = fleet.inventories.get(entry.name), targets.get(entry.name)
     known = refusal is None and seen is not None
@@ -194,11 +194,10 @@ def _per_unit(resource: str, price: float) -> float:
 
 
 class NodeRoom:
-    """Counts how many more replicas of a case fit in a cluster, node by node: the sum of free resources hides
-    fragmentation.
+    """Counts how many more replicas fit in a cluster, node by node, because summing free resources hides fragmentation.
 
-    Room that others may give up, or that a rebalancing frees, counts too. On which nodes is unknown in advance, but a
-    replica never fits a node that is smaller than itself.
+    Capacity freed by shedding or rebalancing counts too. The nodes on which that happens are unknown, but a replica never fits
+    a node smaller than its request.
     """
 
     def __init__(
@@ -219,7 +218,7 @@ class NodeRoom:
         self._standing = tiers
 
     def places(self, case: PlacementRequest, cluster: ClusterName, state: WorkloadState) -> tuple[int, int]:
-        """Replicas that fit now, and that fit if others make room (never more than the empty nodes hold)."""
+        """Returns how many replicas fit now, and how many fit if others free capacity (at most what empty nodes hold)."""
         request = asked_by(case.workload, state)
         rules = state.scheduling
         places = self._free.places(cluster, request, rules)
@@ -354,11 +353,10 @@ def rules_of(
 def _victims(
     fleet: FleetView, lost: Sequence[PlacementRequest], targets: Eligibility
 ) -> list[PlacementRequest]:
-    """Workloads of later tiers that may have to give up replicas.
+    """Returns the lower-priority workloads that may have to shed replicas.
 
-    None for a drain, which is planned and waits for room. Automation takes replicas only from applications in mode
-    `auto`. Exempt are applications with an unfinished run, single writers, and workloads whose autoscaler would bring
-    the replicas back.
+    A drain sheds nothing: it is planned and waits for capacity. Automation sheds only from applications in mode `auto`.
+    Applications with an unfinished run, single writers, and workloads whose autoscaler would undo the change are exempt.
     """
     first = min(
         (case.application.tier for case in lost if case.application.on_shortage is OnShortage.SHED),
@@ -388,7 +386,7 @@ def _victims(
 
 
 def may_give_up(fleet: FleetView, application: Application) -> bool:
-    """Replicas of this application may be taken. The engine decides for which tier."""
+    """Whether this application may shed replicas. The engine decides for which tier."""
     if not fleet.may_shed or any(name == application.name for name, _ in fleet.snapshot.busy):
         return False
     return fleet.request.by_person or application.mode is Mode.AUTO
@@ -407,10 +405,9 @@ def _may_shrink(fleet: FleetView, workload: Workload) -> bool:
 def _sheds(
     fleet: FleetView, solution: "ArraySolution", by_key: Mapping[str, PlacementRequest]
 ) -> dict[ApplicationName, tuple[Shed, ...]]:
-    """Replicas that each workload gives up, by application that needs the room.
+    """Returns the sheds, keyed by the application that needs the capacity.
 
-    If several need room from one workload, its count goes down in steps, in the order of their tiers (absolute
-    numbers, I18).
+    If several applications need capacity from one workload, its count drops in steps, in tier order (absolute counts, I18).
     """
     rows = sorted(
         solution.shed,
@@ -444,7 +441,7 @@ def _placed_elsewhere(
     victims: Sequence[PlacementRequest],
     sheds: Mapping[ApplicationName, tuple[Shed, ...]],
 ) -> dict[ApplicationName, tuple[tuple[PlacementRequest, ClusterName, int], ...]]:
-    """Shed replicas that found a place in another cluster, under the first application that they made room for."""
+    """Returns the shed replicas that fit in another cluster, keyed by the first application they were shed for."""
     asking: dict[str, ApplicationName] = {}
     for name, rows in sheds.items():
         for row in rows:

@@ -71,7 +71,7 @@ def target_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
 
 
 def _unhealthy(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
-    """After a loss, a cluster that serves may take replicas although no quorum calls it healthy."""
+    """Refuses an unhealthy cluster. After a loss, a serving cluster may take replicas even without a quorum for healthy."""
     kind = fleet.kind(entry.name)
     if kind is VerdictKind.HEALTHY or fleet.trusted_by_hand(entry.name):
         return None
@@ -89,7 +89,9 @@ def _unhealthy(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
 
 
 def _may_be_asked(fleet: FleetView, cluster: ClusterName) -> bool:
-    """A change there could succeed: no quorum sees its clients lost, and its API server answered lately or may answer."""
+    """Whether a change could succeed: no quorum sees the cluster fail its clients, and its API server answered recently or is not
+    down.
+    """
     verdict = fleet.verdicts.get(cluster)
     if verdict is None or fleet.kind(cluster).no_longer_serves:
         return False
@@ -107,7 +109,7 @@ def preference(fleet: FleetView, cluster: ClusterName) -> int:
 
 
 def only_unasked(refusal: Refusal | None) -> bool:
-    """The cluster takes no replicas only because its API server cannot be asked. It may keep and get clients."""
+    """Whether the refusal is only for an unreachable API server. Such a cluster may still keep and receive clients."""
     return refusal is not None and refusal.code in ("not-healthy", "no-inventory", "inventory-too-old")
 
 

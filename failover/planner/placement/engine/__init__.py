@@ -1,7 +1,6 @@
-"""The placement engine: places all workloads in all clusters at once, under the capacity they share. `solve(problem)
--> Solution`.
+"""The placement engine: `solve(problem)` places all workloads in all clusters at once, within their shared capacity.
 
-Pure numbers over frozen values: it knows no policy document and no verdict; `placement/adapter.py` translates. It
-reads no clock and draws no random number: what looks random is a hash of names. Only `problem` works without numpy,
-so the rest is imported when a plan is made, not when a command starts.
+A "site" is a cluster and a "demand" is a workload. The engine computes on immutable values and knows no policy or verdict;
+`placement/adapter.py` translates. It uses no clock or random numbers: ties are broken by a hash of names. Only `problem` works
+without numpy, so the other modules are imported when a plan is made, not when a command starts.
 """

@@ -208,13 +208,13 @@ def _resources(sites: Iterable[EngineSite], demands: Iterable[EngineDemand]) -> 
 
 
 def _table(quantities: Sequence[Mapping[str, int]], resources: tuple[str, ...]) -> Ints:
-    """Built by column: a list of lists would create a hundred thousand objects."""
+    """Returns the quantities as a matrix, built by column: a list of lists would create a hundred thousand objects."""
     columns = [np.array([quantity.get(name, 0) for quantity in quantities]) for name in resources]
     return np.array(columns, dtype=np.int64).reshape(len(resources), len(quantities)).T.copy()
 
 
 def _freed(demands: Sequence[EngineDemand], request: Ints, resources: tuple[str, ...]) -> Ints:
-    """At most the request, so that a replica put back always fits again."""
+    """Returns the resources that one shed replica frees, capped at its request so that a restored replica always fits again."""
     if all(demand.freed is None for demand in demands):
         return request
     return np.minimum(
