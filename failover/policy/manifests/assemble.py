@@ -1,4 +1,4 @@
-"""Makes the `Manifests` of one application from its folder, its placement and its overrides, or tells what is wrong."""
+"""Builds one application's `Manifests` from its folder, placement and overrides, or reports the problems found."""
 
 import json
 from collections import defaultdict
@@ -37,9 +37,10 @@ from failover.policy.placing import placed_of, runs_in_many
 
 @dataclass(slots=True)
 class Assembled:
-    """`manifests`: None where anything is wrong. `workloads`: those of the files that could be read, also then.
+    """The result of reading an application's manifests. `manifests` is None after any error.
 
-    `unrendered`: the folder has to be rendered, and was not. `watched`: its bases, and those that are missing.
+    `workloads`: found in the readable files, even after an error. `unrendered`: the folder needs rendering but was not
+    rendered. `watched`: its Kustomize bases, including missing bases.
     """
 
     item: Parsed
@@ -57,7 +58,7 @@ class Assembled:
         return ApplicationName(self.item.document.metadata.name)
 
     def note(self, found: list[Problem]) -> None:
-        """Sort problems from warnings."""
+        """Adds each finding to `problems` or `warnings`."""
         self.problems += (problem for problem in found if not problem.warning)
         self.warnings += (problem for problem in found if problem.warning)
 
@@ -205,7 +206,7 @@ def _check_count(made: Assembled, count: int, *, cut_off: bool) -> None:
 
 
 def _check_placement(made: Assembled, index: FleetIndex) -> None:
-    """Every workload has a placement, and a single writer none that wants it in several clusters."""
+    """Checks that every workload has a placement, and that no single writer is required to run in several clusters."""
     spec = made.item.document.spec
     listed = {
         (one.kind, one.namespace, name) for one in spec.workloads for name in (one.name, *one.names) if name
@@ -227,12 +228,12 @@ def _check_placement(made: Assembled, index: FleetIndex) -> None:
 
 
 class _Bodies:
-    """Writes the bodies of one application's objects, with those of the clusters for which an override holds."""
+    """Builds the JSON bodies of one application's objects, including the per-cluster variants that overrides produce."""
 
     def __init__(
         self, made: Assembled, index: FleetIndex | None, scopes: dict[ObjectRef, JobScope], *, whole: bool
     ) -> None:
-        """`whole`: all objects could be read, so an override of any other is a mistake."""
+        """`whole` means that all objects were readable, so an override for an unknown object is an error."""
         self._made = made
         self._scopes = scopes
         self._scaled = autoscaled(made.written.values())
@@ -291,7 +292,7 @@ class _Bodies:
         return body
 
     def _varied(self, read: Read, body: str) -> Iterator[tuple[ClusterName, str]]:
-        """The other bodies, by cluster. Clusters with the same overrides share one text."""
+        """Yields (cluster, body) wherever overrides change the body. Clusters with the same overrides share one string."""
         numbers = self._overrides.get(read.ref, [])
         texts: dict[tuple[int, ...], str] = {}
         for cluster in self._made.clusters if numbers else ():
@@ -329,6 +330,6 @@ def _no_object(name: str, names: list[str]) -> str:
 
 
 def with_clusters(manifests: Manifests, clusters: tuple[ClusterName, ...]) -> Manifests:
-    """An earlier version where the placement is another one now: it holds no bodies for clusters that came later."""
+    """Restricts earlier manifests to the current placement. New clusters are not added, because no bodies exist for them."""
     kept = tuple(name for name in manifests.clusters if name in clusters)
     return manifests if kept == manifests.clusters else replace(manifests, clusters=kept)

@@ -1,7 +1,8 @@
-"""Makes a PodDisruptionBudget follow the replicas that are divided among clusters.
+"""Converts PodDisruptionBudgets to percentages when a workload's replicas are divided among clusters.
 
-An absolute `minAvailable` counts on all replicas, and a cluster has only some: it would allow no disruption there. A share holds for
-any number, so no failover has to change it.
+An absolute `minAvailable` assumes all replicas, so it would block every eviction in a cluster that runs only some. A percentage
+works for any replica count, so a failover need not change it. For example, `minAvailable: 8` of 10 becomes `maxUnavailable:
+20%`.
 """
 
 import json
@@ -18,13 +19,13 @@ from failover.policy.manifests.workloads import template_of
 from failover.policy.released import default_mode
 
 PERCENT_MAX = 50
-"""A budget that lets most pods of a fleet go would let all pods of one cluster go."""
+"""The cap on `maxUnavailable`. A higher percentage could allow evicting all pods of one cluster."""
 
 
 def with_shares(
     manifests: Sequence[Manifest], written: Mapping[ObjectRef, Read], workloads: Mapping[ObjectRef, Workload]
 ) -> Iterator[Manifest]:
-    """The manifests, in which each such budget over divided workloads has `maxUnavailable` of the same share."""
+    """Yields the manifests, with each absolute `minAvailable` over divided workloads converted to a `maxUnavailable` percentage."""
     scaled = [one for one in manifests if one.ref in workloads]
     for item in manifests:
         spec = json.loads(item.body).get("spec") if item.ref.kind == "PodDisruptionBudget" else None
@@ -45,7 +46,10 @@ def with_shares(
 
 
 def _is_divided(manifest: Manifest, workload: Workload, *, several: bool) -> bool:
-    """An autoscaler's limits hold in each cluster, and a single writer has all its replicas in one."""
+    """Whether the workload's replicas are divided among clusters.
+
+    False with an autoscaler, whose limits apply per cluster, and for a single writer, which runs in one cluster.
+    """
     mode = workload.replicas or default_mode(manifest.replicas, manifest.traits, several=several)
     return (
         manifest.replicas is not None
@@ -56,9 +60,11 @@ def _is_divided(manifest: Manifest, workload: Workload, *, several: bool) -> boo
 
 
 def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
-    """Kubernetes rounds the pods up, so the percent are rounded down, but never to a 0 that would block every eviction.
+    """Converts `minAvailable` of `least` out of `total` replicas to a `maxUnavailable` percentage. Limits set by overrides are
+    kept.
 
-    A cluster whose override sets a limit keeps that.
+    Kubernetes rounds the pod count up, so the percentage is rounded down, but never rounded to 0, which would block every
+    eviction.
     """
     spare = total - least
     share = f"{min(PERCENT_MAX, max(1, spare * 100 // total)) if spare > 0 else 0}%"
@@ -80,7 +86,7 @@ def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
 
 
 def _selects(selector: Any, workload: Read) -> bool:
-    """An empty selector takes all pods of its namespace."""
+    """Whether a selector matches the workload's pods. An empty selector matches all pods in its namespace."""
     labels = workload.written.get("spec", "template", "metadata", "labels")
     if not isinstance(selector, dict) or not isinstance(labels, dict):
         return False

@@ -17,7 +17,7 @@ from failover.policy.files import SUFFIXES
 
 SCHEMA = "values.schema.json"
 UNPACKED_BYTES_MAX = 100 * 1024 * 1024
-"""Of a packed dependency; Helm takes no more."""
+"""The maximum unpacked size of a chart dependency, which is also Helm's limit."""
 _NESTING_MAX = 5
 _BUILT_IN = re.compile(
     r"https?://json-schema\.org/(schema|draft-0[467]/schema|draft/20(19-09|20-12)/schema)#?"

@@ -1,4 +1,4 @@
-"""Makes the words of a failed renderer fit to be shown: on one line, and without the secret values that they may quote."""
+"""Prepares Helm and Kustomize error output (a "complaint") for display: on one line, with secret values redacted."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -40,9 +40,9 @@ _QUOTING = (
 
 
 def fit_to_show(complaint: str, files: Sequence[Path]) -> str:
-    """`files`: those that were rendered. Values that stand in them under a key such as `password` are hidden.
+    """Returns the error on one line, and redacts values that the rendered `files` have under keys such as `password`.
 
-    A chart's own message may quote a secret under any key, so there every value is hidden.
+    A chart's own error message may quote a secret under any key, so all values are redacted in such a message.
     """
     text = "\n".join(line for line in complaint.splitlines() if not _NOISE.match(line))
     if own := _OWN_MESSAGE.search(text):

@@ -1,4 +1,4 @@
-"""Marks pods with the ConfigMaps and Secrets that they use, so that a change of these replaces the pods, as a change of the image does."""
+"""Annotates pod templates with a digest of their ConfigMaps and Secrets, so that a configuration change replaces the pods."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -10,7 +10,7 @@ from failover.model.objects import Manifest, ObjectRef
 from failover.model.references import configuration_of
 
 ANNOTATION = "failover/configuration"
-"""Of a pod template: a digest of the configuration that its pods were started with."""
+"""The pod template annotation that holds a digest of the configuration that the pods started with."""
 REPLACES_PODS = (
     ("apps", "Deployment"),
     ("apps", "StatefulSet"),
@@ -42,7 +42,7 @@ def _marked(item: Manifest, held: Mapping[ObjectRef, Manifest], clusters: Sequen
 def _with_mark(
     item: Manifest, body: str, held: Mapping[ObjectRef, Manifest], cluster: ClusterName | None
 ) -> str:
-    """The body of a workload, with the digest of what its pods read in this cluster (None: in most of them)."""
+    """Returns a workload's body annotated with the digest of its configuration in `cluster` (None: without overrides)."""
     data = json.loads(body)
     template = (data.get("spec") or {}).get("template")
     if not isinstance(template, dict):

@@ -1,6 +1,6 @@
-"""Marks the CronJobs that are due in one cluster of the fleet, and warns of those about which the policy says nothing.
+"""Annotates CronJobs that must run in only one cluster ("due once"), and warns of CronJobs that the policy's `jobs` omits.
 
-It also marks the event consumers of KEDA, which run only in the clusters that serve.
+Also annotates KEDA event consumers, which run only in clusters that serve traffic.
 """
 
 import json
@@ -24,7 +24,10 @@ def once_cron_jobs(
     *,
     clusters: int,
 ) -> tuple[set[ObjectRef], list[Problem]]:
-    """One that its manifest or an override suspends stays as that says. `clusters`: how many hold the manifests."""
+    """Returns the CronJobs to run in only one cluster, and warnings. `clusters` is the number of clusters with the manifests.
+
+    A CronJob that its manifest or an override suspends is left as written.
+    """
     found, warnings = set(), []
     for item in (one for one in manifests if one.ref.is_cron_job):
         suspended = {_is_suspended(body) for body in (item.body, *(body for _, body in item.varied))}
@@ -49,7 +52,7 @@ def once_cron_jobs(
 
 
 def due_once(cron_job: Manifest) -> Manifest:
-    """The mark in its body tells an apply to leave `suspend` to the moves."""
+    """Marks a CronJob to run in one cluster. An apply then leaves `suspend` alone, because moves between clusters set it."""
     return replace(_annotated(cron_job, DUE_ONCE), traits=replace(cron_job.traits, due_once=True))
 
 

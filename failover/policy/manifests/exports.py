@@ -1,6 +1,6 @@
-"""Takes out of the output of `kubectl get` what servers wrote: single fields, and whole objects that controllers make.
+"""Cleans up manifests exported with `kubectl get`: removes server-written fields and objects that controllers create.
 
-Fields that a person may have written too, such as a node port, go only from objects that show they come from a cluster.
+Fields that a person may also have written, such as a node port, are removed only from objects that are recognizably exports.
 """
 
 import json
@@ -34,7 +34,7 @@ _MARKS = (
     "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.beta.kubernetes.io/storage-provisioner",
     "volume.kubernetes.io/",
 )  # fmt: skip
-"""How the labels and annotations begin that controllers put on the objects of others."""
+"""Prefixes of the labels and annotations that controllers add to other owners' objects."""
 _RECORDS = frozenset({"ControllerRevision", "Event", "Lease", "PodMetrics"})
 _IN_EVERY_NAMESPACE = frozenset({"kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"})
 
@@ -62,7 +62,7 @@ def without_server_fields(objects: Sequence[Written]) -> tuple[list[Written], li
 
 
 def _is_export(written: Written) -> bool:
-    """Also after a tool has taken the usual metadata out."""
+    """Whether the object was exported from a cluster, even if a tool has since removed the usual metadata."""
     metadata, address = written.data["metadata"], written.get("spec", "clusterIP")
     annotations = _part(metadata, "annotations")
     return (

@@ -1,4 +1,4 @@
-"""Finds the files of a manifests folder, and refuses a chart or a Kustomize folder that lies within plain ones."""
+"""Lists the files of a manifests folder. Rejects a Helm chart or Kustomize folder nested among plain manifests."""
 
 import os
 from collections.abc import Iterable, Iterator
@@ -16,7 +16,7 @@ _AT = ("spec", "manifests")
 
 
 def folder_of(item: Parsed) -> Path:
-    """The folder that an application names, as the policy file was named: relative names stay relative."""
+    """Returns an application's manifests folder. The path stays relative if the policy file's path was relative."""
     beside = Path(item.marked.file).parent
     name: str = item.document.spec.manifests
     return (beside if beside.resolve() == item.folder else item.folder) / name
@@ -47,7 +47,7 @@ def wrong_folder(item: Parsed) -> Problem | None:
 
 
 def files_below(paths: Iterable[Path]) -> Iterator[Path]:
-    """All files that the manifests of some folders are made of, as far as they can be found: a change to one is a change of theirs."""
+    """Yields every discoverable source file of the manifests at `paths`. A change to any of these files changes the manifests."""
     for path in paths:
         if not path.is_dir():
             yield path

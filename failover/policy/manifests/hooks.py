@@ -41,7 +41,7 @@ def hook_of(written: Written) -> Hook | None:
 
 
 def as_job(written: Written) -> Written:
-    """Turns a hook that is a Pod which ends into a Job of that pod. Helm waits for both alike, and only a Job has a scope."""
+    """Converts a run-to-completion hook Pod into a Job. Helm waits for both alike, but only a Job can be `once` or `each`."""
     restarts = written.get("spec", "restartPolicy")
     if (written.get("apiVersion"), written.get("kind")) != ("v1", "Pod") or hook_of(written) is None:
         return written
@@ -56,13 +56,13 @@ def as_job(written: Written) -> Written:
 
 
 def differ_by_hook_alone(one: dict[str, Any], other: dict[str, Any]) -> bool:
-    """Whether two valid objects are the same one for different occasions, as charts repeat a ServiceAccount for their hooks."""
+    """Whether two valid objects differ only in hook annotations, as when a chart repeats a ServiceAccount for several hooks."""
     first, second = ({**data, "metadata": _without_hook(data["metadata"])} for data in (one, other))
     return one != other and first == second
 
 
 def joined(one: Hook | None, other: Hook | None) -> Hook | None:
-    """The hook of an object that stands twice: it is applied at the earlier time, and on the occasions of both."""
+    """Merges the hooks of an object defined twice. The object is applied at the earlier time, on the events of both hooks."""
     hooks = [hook for hook in (one, other) if hook is not None]
     first = min(hooks, key=lambda hook: (not hook.before, hook.weight), default=None)
     if first is None or len(hooks) == 1:

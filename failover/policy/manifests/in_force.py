@@ -1,4 +1,4 @@
-"""Decides which manifests of each application are in force: those of the files, or the last good ones."""
+"""Decides which manifests are in effect for each application: the current files if valid, otherwise the last good version."""
 
 import os
 from collections import defaultdict
@@ -23,9 +23,9 @@ Before = Mapping[ApplicationName, Manifests]
 
 @dataclass(slots=True)
 class LoadedManifests:
-    """The manifests in force, what is wrong with the files of others, and the workloads of each application.
+    """The manifests in effect, the problems of rejected manifests, and each application's workloads.
 
-    Where nothing good is known, `workloads` holds those that could be read: they run, and a failover has to move them.
+    If no good version is known, `workloads` still lists the readable workloads, because they run and a failover must move them.
     """
 
     manifests: dict[ApplicationName, Manifests] = field(default_factory=dict)
@@ -93,7 +93,7 @@ def _listed(applications: Sequence[Parsed]) -> dict[WorkloadRef, ApplicationName
 
 
 def _refuse_listed(one: Assembled, listed: Mapping[WorkloadRef, ApplicationName]) -> None:
-    """A workload that another application lists is not this one's to bring."""
+    """Rejects manifests that contain a workload which another application lists under `workloads`."""
     for ref in one.workloads:
         owner = listed.get(ref, one.name)
         if owner != one.name:
@@ -103,9 +103,10 @@ def _refuse_listed(one: Assembled, listed: Mapping[WorkloadRef, ApplicationName]
 
 
 def _refuse_shared(read: Sequence[Assembled], kept: Mapping[ApplicationName, Manifests]) -> None:
-    """Each object belongs to one application: to the one that had it, else to the first by name.
+    """Rejects manifests that contain another application's object. The previous owner wins, or else the first by name.
 
-    A refusal brings an application's last good manifests back, so the others are compared again. Last good ones share nothing.
+    A rejection restores the application's last good manifests, so the check repeats. Last good manifests never conflict with
+    each other.
     """
     while refused := list(_shared(read, kept)):
         for one, ref, owner in refused:
@@ -115,7 +116,7 @@ def _refuse_shared(read: Sequence[Assembled], kept: Mapping[ApplicationName, Man
 def _shared(
     read: Sequence[Assembled], kept: Mapping[ApplicationName, Manifests]
 ) -> Iterator[tuple[Assembled, ObjectRef, ApplicationName]]:
-    """New manifests that hold an object of another application, and its name."""
+    """Yields (new manifests, object, owner) for each object that belongs to another application."""
     holders: dict[ObjectRef, list[tuple[int, ApplicationName, Assembled, Manifest]]] = defaultdict(list)
     for one in read:
         last_good = kept.get(one.name)
@@ -134,7 +135,7 @@ def _shared(
 
 
 def _share_namespaces(read: Sequence[Assembled], kept: Mapping[ApplicationName, Manifests]) -> None:
-    """Where one application ships the Namespace that another only names, both have it as shipped: either may create it."""
+    """Copies a Namespace manifest to the applications that only name that namespace, because any of them may create it."""
     shipped = {
         manifest.ref: manifest
         for one in read

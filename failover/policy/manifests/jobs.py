@@ -1,4 +1,4 @@
-"""Gives each Job and CronJob of the manifests the scope that the application's `jobs` names for it."""
+"""Assigns each Job and CronJob its scope from the application's `jobs`: `each` (every cluster) or `once` (one cluster)."""
 
 from collections.abc import Iterable
 

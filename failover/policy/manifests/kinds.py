@@ -35,7 +35,7 @@ _NAMESPACED = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KnownKind:
-    """`api_version`: the one that current clusters serve."""
+    """A built-in kind. `api_version` is the version that current clusters serve."""
 
     api_version: str
     namespaced: bool
@@ -46,7 +46,7 @@ class KnownKind:
 
 
 def group_of(api_version: str) -> str:
-    """`apps` of `apps/v1`; "" of `v1`."""
+    """Returns the API group, for example `apps` for `apps/v1` and "" for `v1`."""
     return api_version.rpartition("/")[0]
 
 
@@ -79,7 +79,7 @@ _CUSTOM_CLUSTER_WIDE = {
     "templates.gatekeeper.sh": "*",
     "trust.cert-manager.io": "Bundle",
 }
-"""Widespread custom resources without a namespace whose names do not tell so, by group."""
+"""Common cluster-scoped custom resources whose names do not reveal their scope, by API group."""
 
 
 def looks_cluster_wide(group: str, kind: str) -> bool:

@@ -15,7 +15,7 @@ from failover.policy.scalars import KUBERNETES, kubernetes_key, kubernetes_value
 from failover.policy.yaml_reader import TextReader, TooDeep
 
 EXPANSION_MAX = 50
-"""Aliases may stand for so many times the length of their text, within the next two limits."""
+"""Aliases may expand to this multiple of the input's length, bounded by the two limits below."""
 EXPANDED_BYTES_MIN, EXPANDED_BYTES_MAX = 256 * 1024, 8 * 1024 * 1024
 _NODE_BYTES = 8
 
@@ -40,7 +40,7 @@ def read_documents(name: str, text: str) -> tuple[list[Marked], list[Problem], l
 
 
 def _from_json(text: str) -> str:
-    """Rewrites the JSON that is no YAML: objects in a row, and characters escaped as two halves. Lines keep their numbers."""
+    """Rewrites JSON that is not valid YAML: concatenated objects and escaped surrogate pairs. Preserves line numbers."""
     at, parts = len(text) - len(text.lstrip()), list[str]()
     if not text.startswith("{", at):
         return text
@@ -93,7 +93,7 @@ class _KubectlReader(TextReader):
         return self._copied(value, len(self._path), event.start_mark.index), (at, key, spot[2])
 
     def _copied(self, value: Any, depth: int, index: int) -> Any:
-        """A copy that counts against the limit. `index`: of the alias, from where the parser began."""
+        """Copies an alias's value and counts it against the expansion limit. `index`: the alias's offset from the parser's start."""
         self._bytes_left -= _NODE_BYTES + (len(value) if isinstance(value, str) else 0)
         if self._bytes_left < 0:
             self.stop(

@@ -91,7 +91,7 @@ class References:
             self._folder(path, plugins=plugins)
 
     def _plugin(self, folder: Path, marked: Marked) -> None:
-        """Kustomize's own generators and transformers may run, with files from here."""
+        """Checks a generator or transformer. Only Kustomize's built-in plugins are allowed, with files in the policy folder."""
         if not isinstance(marked.data, dict):
             return
         if marked.get("kind") == "HelmChartInflationGenerator":
@@ -161,5 +161,5 @@ def _texts(at: Path_, value: Any) -> Iterator[tuple[Path_, str]]:
 
 
 def _is_inline(text: str) -> bool:
-    """Whether a text is a document where the name of a file may stand too."""
+    """Whether a value is an inline document rather than a file name."""
     return "\n" in text or text.lstrip().startswith(("{", "["))

@@ -1,4 +1,4 @@
-"""The application's `namespace`: the subjects of bindings that get it, and the Namespace object that is added for it."""
+"""Applies an application's `namespace` field: adds a Namespace object, and fills in the namespace of RBAC binding subjects."""
 
 import re
 from collections.abc import Collection, Iterator
@@ -17,7 +17,7 @@ _RBAC = "rbac.authorization.k8s.io"
 
 
 def added_namespace(item: Parsed, refs: Collection[ObjectRef]) -> list[Manifest]:
-    """The Namespace that the application's objects lie in, unless they bring it or every cluster has it."""
+    """Returns a Namespace manifest for the application's objects, unless the manifests include it or every cluster has it."""
     name = item.document.spec.namespace
     ref = ObjectRef(group="", kind="Namespace", namespace="", name=name or "")
     if name is None or name in ALWAYS_THERE or ref in refs or all(one.namespace != name for one in refs):
@@ -34,7 +34,7 @@ def is_added(item: Parsed, manifest: Manifest) -> bool:
 
 
 def with_subjects(ref: ObjectRef, data: dict[str, Any], namespace: str) -> dict[str, Any]:
-    """Puts the accounts of a ClusterRoleBinding that name no namespace into this one. Those of a RoleBinding have its own."""
+    """Sets `namespace` on a ClusterRoleBinding's ServiceAccounts that lack one. A RoleBinding defaults to its own namespace."""
     subjects = data.get("subjects")
     if (
         (ref.group, ref.kind) != (_RBAC, "ClusterRoleBinding")
