@@ -1,4 +1,4 @@
-"""Checks that `validate --live` makes in every zone, whatever its provider: names, credentials' end, name servers."""
+"""The provider-independent zone checks of `validate --live`: DNS names, credential expiry and name servers."""
 
 import asyncio
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ def check_names(zone: Zone, names: Sequence[tuple[str, str]]) -> tuple[list[Ques
 
 
 def check_expiry(zone: Zone) -> list[str]:
-    """A warning if the credentials end soon."""
+    """A warning if the credentials expire soon."""
     return list(expiry(zone.credentials_expire, datetime.now(UTC).date()))
 
 
@@ -79,7 +79,7 @@ async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> l
 def right_problems(
     zone: Zone, problems: Sequence[str], warnings: Sequence[str] = ()
 ) -> tuple[RightProblem, ...]:
-    """The sentences as the port returns them."""
+    """Wraps problem and warning messages as `RightProblem`s."""
     return tuple(RightProblem(target=zone.name, sentence=item) for item in problems) + tuple(
         RightProblem(target=zone.name, sentence=item, warning=True) for item in warnings
     )

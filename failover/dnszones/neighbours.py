@@ -1,7 +1,7 @@
-"""Finds records around the managed names that keep clients at a lost region, or whose owner will change a name back.
+"""Finds unmanaged records that would keep clients at a lost region, and other tools that would revert a failover.
 
-A failover changes A, AAAA and CNAME records of its own names, with the address hints beside them. `validate --live` names
-everything else that decides where clients go.
+A failover changes only the A, AAAA and CNAME records of managed DNS names, and their address hints. `validate --live` reports
+everything else that affects where clients go. A "mark" is the ownership TXT record of a tool such as external-dns.
 """
 
 import re
@@ -42,7 +42,7 @@ OCTODNS_LABEL = "_owner"
 
 
 class NameFinding(NamedTuple):
-    """`stays`: clients certainly stay at one of our clusters, or the change will be undone."""
+    """A problem with a DNS name. `stays`: clients will certainly stay at a cluster of the fleet, or the change will be reverted."""
 
     sentence: str
     stays: bool
@@ -50,17 +50,17 @@ class NameFinding(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Around:
-    """What the policy says of a zone's surroundings.
+    """The parts of the policy that are needed to judge a zone's other records.
 
-    `clusters`: by address or host name, the cluster that it belongs to. `names`: published in any zone. `applications`: of
-    this zone; each has a fence there.
+    `clusters`: maps an address or host name to its cluster. `names`: the DNS names published in any zone. `applications`: those
+    that use this zone, each with a fence there.
     """
 
     clusters: Mapping[str, str] = field(default_factory=dict)
     names: frozenset[str] = frozenset()
     applications: tuple[str, ...] = ()
     create_only: frozenset[str] = frozenset()
-    """Names whose external-dns changes nothing back."""
+    """DNS names whose external-dns runs with `--policy=create-only`, and so reverts nothing."""
 
     @classmethod
     def of(cls, policy: Policy, zone: ZoneName) -> "Around":
@@ -133,7 +133,9 @@ def findings(
 def owner_sentences(
     names: Collection[str], records: RecordValues, create_only: Collection[str]
 ) -> dict[str, str]:
-    """By name, why another tool would change it back. Its mark is a TXT record at the name, or at the name with a prefix or suffix."""
+    """A message for each DNS name that another tool owns and would revert. The ownership TXT record is at the name, or adds a
+    prefix or suffix.
+    """
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     found: dict[str, str] = {}
     for (mark, kind), values in sorted(records.items()):
@@ -159,7 +161,9 @@ def owner_sentences(
 
 
 def _encrypted_marks(names: Collection[str], records: RecordValues) -> Iterator[NameFinding]:
-    """With `--txt-encrypt-enabled`, a mark is base64 alone. At the name itself, that is more often a token of another service."""
+    """Finds possible ownership records from `--txt-encrypt-enabled`, which are plain base64. Skips those at the DNS name itself,
+    which are usually other services' tokens.
+    """
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     for (mark, kind), values in sorted(records.items()):
         opaque = kind == "TXT" and any(map(_ENCRYPTED.fullmatch, values))
@@ -172,10 +176,10 @@ def _encrypted_marks(names: Collection[str], records: RecordValues) -> Iterator[
 
 
 def _marked(mark: str, held: Collection[str]) -> str:
-    """The name that a mark stands for: the longest end of it that has records; "" if it is none of another's.
+    """The DNS name that an ownership record refers to: its longest suffix that has records, or "".
 
-    A prefix that ends with a dot is a label of its own: `edns-a.shop.example.` or `_edns.a-shop.example.`. A first label that
-    looks like no such prefix is taken for the mark of a name that was deleted.
+    A prefix that ends with a dot is a separate label: `edns-a.shop.example.` or `_edns.a-shop.example.`. If the first label
+    resembles no such prefix, the record is assumed to belong to a deleted name.
     """
     if mark.startswith(f"{OCTODNS_LABEL}."):
         return mark.split(".", 2)[2].replace("_wildcard.", WILDCARD)
@@ -198,7 +202,7 @@ def _marked(mark: str, held: Collection[str]) -> str:
 
 
 def delegation_of(name: str, records: RecordValues, apex: str) -> str:
-    """Why nobody asks this zone for a name that lies at or below a delegation; "" for any other."""
+    """A message if the DNS name is at or below a delegation, so that clients never query this zone; otherwise ""."""
     for owner, kind in records:
         if kind == "NS" and owner != apex and (name == owner or name.endswith(f".{owner}")):
             return (

@@ -69,13 +69,13 @@ RETRY_FOR_S = 30.0
 """How long a change is sent again while the provider refuses it because of its limits. A refused change does nothing."""
 
 ATTEMPTS = (True, True, False)
-"""A change that is refused although nothing differs is sent again: a race may be over. The last time without address hints:
-somebody may have forbidden changes of HTTPS records. After that it is no race.
+"""Whether each attempt includes address hints. An unexplained conflict may be a race, so it is retried. The last attempt omits the
+hints, in case changes to HTTPS records are forbidden.
 """
 
 RETRY_FIRST_S, RETRY_MAX_S = 0.05, 0.25
 OBSTACLES_EVERY_S = 300.0
-"""How often a zone with steered names is listed as a whole, for the marks of other tools."""
+"""How often a zone with steered DNS names is listed in full, to find other tools' ownership records."""
 
 URGENT_AFTER_CHANGE_S = 60.0
 """Reads in this time after a change belong to it: they may use the part of the budget that is reserved for failovers."""
@@ -112,7 +112,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         )
 
     def follow(self, policy: Policy) -> None:
-        """Also follow its steered names."""
+        """Also picks up the policy's steered DNS names."""
         super().follow(policy)
         listing = ListedNames.of(policy, self.name)
         if (listing.names, listing.endpoints) != (self._listing.names, self._listing.endpoints):
@@ -134,7 +134,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         """Bring `_checks_read` up to date for the records of steered names. Never raises TargetError."""
 
     async def _prepare_objects(self, change: ZoneChange) -> None:
-        """Read what `_objects_of` needs to know for this change. Never raises TargetError."""
+        """Read what `objects_of` needs for this change. Never raises TargetError."""
 
     async def _read_limits(self) -> None:
         """Read the limits that `_refuse_oversize` applies, once. Never raises TargetError: the documented limits then hold."""
@@ -280,12 +280,11 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         return hints
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """Ask every authoritative server, and the API for what only it can tell: weights, and changes in progress.
+        """Verify the records at every authoritative server, and ask the API for weights and changes in progress.
 
-        These providers' serials say nothing about a change. So each server must also have the fence of the last change of
-        these record sets, ours or one that was read since. Where that fence is unknown, only the records are compared.
-        Answers for a steered name depend on who asks, so the servers show its change by the fence alone. A private zone has
-        only its API.
+        These providers' serials do not reflect changes, so each server must also serve the latest fence written or read for
+        these record sets. If that fence is unknown, only records are compared. Answers for a steered DNS name vary by client,
+        so servers are checked only for its fence. A private zone is verified through the API alone.
         """
         wanted = tuple(canonical_record_set(item) for item in record_sets if not item.unwritable)
         owners = dict.fromkeys(self._owners[item.key] for item in wanted if item.key in self._owners)

@@ -1,6 +1,4 @@
-"""Reads changed records back at one authoritative server, as a resolver would ask: UDP, then TCP; no recursion, no key
-(I15).
-"""
+"""Verifies changed records at one authoritative server (I15). Queries like a resolver: UDP, then TCP, without recursion or key."""
 
 import asyncio
 from collections.abc import Sequence
@@ -26,14 +24,14 @@ from failover.model.zones import ZoneServer
 PARALLEL_PER_SERVER = 64
 WEIGHTED_QUESTIONS = 6
 SAMPLE = 4
-"""Record sets at each end of a change that are asked first. If these are old, the others need not be asked."""
+"""How many record sets from each end of a change are checked first. If those are stale, the rest is skipped."""
 
 UDP_SHARE = 0.3
 """Share of the time limit for the answer over UDP. After a lost datagram, enough time is left for TCP."""
 
 
 OVERALL_TIMEOUTS = 10
-"""Time limit for all questions together, in timeouts of one: a slow server is not a silent one."""
+"""The time limit for all queries, as a multiple of one query's timeout, so that a slow server does not count as silent."""
 
 
 class Silent(Exception):

@@ -1,9 +1,8 @@
-"""Reads back the name servers that clients are sent to and that `authoritative` does not list.
+"""Verifies changes at name servers that the zone is delegated to but that `authoritative` does not list.
 
-They count like listed servers: one that still gives old records delays a change, and one that is silent or has no known
-address is reported as unknown. Two kinds are reported and delay nothing. A lame server has no authority over the zone:
-resolvers ignore it. And if several providers serve the zone, a server that none of them lists may belong to any of
-them.
+They count like listed servers: stale records delay a change, and a server that is silent or has no known address is reported as
+unknown. Two kinds are reported but cause no delay: lame servers, which resolvers ignore, and servers whose provider is unknown
+because several providers serve the zone.
 """
 
 import asyncio
@@ -18,7 +17,7 @@ from failover.model.records import ServerAnswer
 from failover.model.zones import Zone, ZoneServer
 
 FOUND_FOR_S = 300.0
-"""How long a found delegation is used. People change it rarely."""
+"""How long a delegation is cached. Delegations rarely change."""
 
 NOT_FOUND_FOR_S = 60.0
 SEARCH_TIMEOUTS = 3

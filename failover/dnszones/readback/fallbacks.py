@@ -1,7 +1,7 @@
-"""Asks name servers whether they still answer with a member that should get no clients.
+"""Detects name servers that still answer with a routing record ("member") that should get no traffic.
 
-Route 53 falls back to such a member while it finds the others unhealthy. An answer for an alias holds the addresses of its
-target, so the target is resolved to compare them.
+Route 53 falls back to such a record while it considers the others unhealthy. The answer for an alias contains its target's
+addresses, so the target is resolved for comparison.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.zones import Zone, ZoneServer
 
 QUESTIONS = 32
-"""For each type, divided among the servers. Every answer holds one member, and those that Route 53 falls back to share equally."""
+"""Queries per record type, split among the servers. Each answer shows one routing record, and fallback records are equally likely."""
 
 AnsweredValues = frozenset[str]
 
@@ -28,7 +28,7 @@ AnsweredValues = frozenset[str]
 async def fallbacks(
     zone: Zone, servers: Sequence[ZoneServer], record_sets: Sequence[RecordSet]
 ) -> tuple[Fallback, ...]:
-    """The members of clusters that `servers` answer with, and should not; also those of which that is unknown. Never raises."""
+    """The routing records that `servers` wrongly answer with, and those that could not be checked. Never raises."""
     found = await asyncio.gather(*(_of_name(zone, servers, held) for held in record_sets if held.steered))
     return tuple(one for some in found for one in some)
 
@@ -108,7 +108,7 @@ async def _ask(zone: Zone, server: ZoneServer, name: str, kind: str) -> Answered
 
 
 async def _resolve(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
-    """By this machine's resolver."""
+    """Resolves an alias's target with this machine's resolver."""
     family = socket.AF_INET6 if record.record_type == RecordType.AAAA else socket.AF_INET
     try:
         async with asyncio.timeout(zone.timeout_s):

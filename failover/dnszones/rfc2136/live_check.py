@@ -29,7 +29,7 @@ NAMED_MAX = 20
 """Refused names that are asked about and listed one by one."""
 
 FEW, ABSENT_AT_ONCE = 4, 400
-"""Records that are asked about one by one, and most that one message asks about."""
+"""Up to `FEW` records are queried individually. One message tests at most `ABSENT_AT_ONCE`."""
 
 _UNUSED_VALUES = {
     dns.rdatatype.A: "192.0.2.0",
@@ -175,7 +175,7 @@ async def _neighbours(
 
 
 async def _existing(asked: Sequence[Question], apex: dns.name.Name, exchange: Exchange) -> list[Question]:
-    """Those that may exist. One message of prerequisites tells that hundreds do not, as is usual for these."""
+    """The record sets that may exist. Most do not, and one update with prerequisites can rule out hundreds."""
     if len(asked) <= FEW:
         return list(asked)
     if len(asked) <= ABSENT_AT_ONCE:

@@ -1,4 +1,4 @@
-"""Tells the records of a name from those that a wildcard answers with in its place (RFC 4592)."""
+"""Distinguishes a DNS name's own records from answers synthesized from a wildcard (RFC 4592)."""
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
 
@@ -18,10 +18,9 @@ AT_ONCE = 500
 
 
 class OwnRecords:
-    """Remembers which RRsets exist at their own name.
+    """Caches, until `forget`, which RRsets exist at their own name.
 
-    An answer does not tell them apart, and a prerequisite does: it never matches a wildcard. An RRset is asked about once,
-    until `forget`.
+    A query cannot tell, so the test uses update prerequisites, which never match a wildcard.
     """
 
     def __init__(self, apex: dns.name.Name, exchange: Exchange) -> None:
@@ -45,7 +44,7 @@ class OwnRecords:
         self._known.clear()
 
     async def _exist(self, keys: Sequence[Question]) -> bool:
-        """True if all exist, and where the server does not tell: a change then fails, and nothing else."""
+        """Whether all these RRsets exist. Also True if the server does not say: at worst, a later change fails."""
         message = dns.update.UpdateMessage(self._apex)
         for name, kind in keys:
             message.present(name, kind)
