@@ -1,4 +1,4 @@
-"""The controller as a vantage: its own probes, and the check of its own references."""
+"""Runs the controller's built-in vantage: its probes, and the check of its own network against reference addresses."""
 
 import asyncio
 from collections.abc import Callable
@@ -13,7 +13,7 @@ from failover.probes.references import SelfCheck
 from failover.supervision import start_task
 
 SMALL_FLEET = 10
-"""With more clusters, probes give way until each was read once: no failover can be planned without the inventories."""
+"""In a larger fleet, probes yield until each cluster has been read once: no failover can be planned without the inventories."""
 
 
 class OwnVantage:
@@ -37,7 +37,7 @@ class OwnVantage:
         self._checked: tuple[object, ...] | None = None
 
     def report(self, generation: str) -> VantageReport | None:
-        """Whether its references answer; None if the controller is no vantage."""
+        """Reports whether this vantage's reference addresses answer. None if the controller is not a vantage."""
         if self._self_check is None:
             return None
         return VantageReport(

@@ -1,13 +1,15 @@
-"""How often the controller does things. The simulation of long times uses a slower pace than the default."""
+"""The intervals of the controller's periodic work. Simulations of long periods use longer intervals than the defaults."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pace:
-    """`tick_s`: between turns of the loop. `reconsider_s`: between attempts for the same outage. `status_every_s`,
-    `save_every_s`: between writes of the status document and of other saved state. `meters_its_loop`: measure the lag of
-    our event loop. `keeps_prepared_s`: how long replicas that were started on suspicion stay after it ends.
+    """The controller's intervals.
+
+    `tick_s`: between iterations of the loop. `reconsider_s`: between attempts for the same outage. `status_every_s`,
+    `save_every_s`: between writes of the status document and of other saved state. `meters_its_loop`: whether to measure event
+    loop lag. `keeps_prepared_s`: how long pre-scaled replicas stay after a loss is no longer suspected.
     """
 
     tick_s: float = 0.1
@@ -17,7 +19,7 @@ class Pace:
     conditions_every_s: float = 2.0
     """The longest time without a check of the conditions."""
     manifests_every_s: float = 1.0
-    """Between looks for changed manifests. A deploy looks at once."""
+    """Between checks for changed manifests. A deploy checks at once."""
     notes_every_s: float = 0.2
     """Between exchanges of notes with the other controllers on etcd."""
     meters_its_loop: bool = True

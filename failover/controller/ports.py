@@ -1,4 +1,4 @@
-"""The ports that a controller is built from: real adapters, or their in-memory twins."""
+"""Bundles a controller's interfaces to the outside world (ports): real adapters, or their in-memory fakes."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -36,7 +36,7 @@ class ApiAddress:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
-    """This process. `boot_id`: of the machine's boot (or the twin's life); `process`: its pid."""
+    """Identifies this process. `boot_id`: identifies the machine's boot, real or simulated. `process`: the pid."""
 
     holder: str
     boot_id: str
@@ -45,10 +45,10 @@ class Identity:
 
 @dataclass(slots=True, kw_only=True)
 class Ports:
-    """Everything outside of one controller. `random` is seeded by the caller. `sender`: None where nobody is notified.
+    """Everything outside of one controller. `random` is seeded by the caller. `sender`: None if nobody is notified.
 
-    `closed`: why a cluster could not be opened. Such a cluster is unknown, never down. `access_warnings`: what will soon go
-    wrong with the way to clusters that are open. `unreadable_keys`: zones whose credentials file cannot be read now.
+    `closed`: why a cluster could not be opened. Such a cluster is unknown, never down. `access_warnings`: upcoming access
+    problems of open clusters. `unreadable_keys`: zones whose credentials file cannot be read now.
     """
 
     clock: Clock

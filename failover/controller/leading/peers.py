@@ -1,4 +1,8 @@
-"""The other controllers of a store on etcd. They leave notes there: who lives, what each reaches and lacks, and its own vantage's votes."""
+"""Tracks the other controllers that share an etcd store, and decides whether one of them should lead instead.
+
+Each controller regularly writes a `Note` to etcd. The note shows that the controller is alive, which targets it reaches, which
+it cannot use (`lacks`), and how its own vantage votes.
+"""
 
 import json
 from collections import deque
@@ -19,9 +23,9 @@ from failover.status.document import ControllerRow
 
 VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
 BLIND_S = 20.0
-"""How long one and the same standby must have reached what the leader does not, before the leader hands over."""
+"""How long the same standby controller must reach targets that the leader cannot, before the leader hands over."""
 LASTS_S, UNCHECKED_S = 10.0, 60.0
-"""How long a lack must last before it counts, and how long a controller may take for its first checks."""
+"""How long a target must stay unusable before that counts, and how long a controller may take for its first checks."""
 NO_PROOF = Lack(
     kind=PROOF,
     name="",
@@ -33,10 +37,12 @@ TURNS_KEPT = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """`turn`: counts its notes. `heard`: the latest turn of each other controller that it had read when it wrote this.
+    """One controller's status message to the others.
 
-    `vantages`: those with a token that it hears. `clusters`: that it can read. `unfit`: why it cannot lead.
-    `lacks`, `checked`, `zones`: as in `Fitness`. The note of an earlier release has none of them, and so proves nothing.
+    `turn`: the note's sequence number. `heard`: the latest turn read from each other controller. `vantages`: how many vantages
+    with a token report to this controller. `clusters`: how many clusters it can read. `unfit`: why it cannot lead.
+
+    `lacks`, `checked`, `zones`: as in `Fitness`. A note from an earlier release omits these three, and so proves nothing.
     """
 
     holder: str
@@ -53,16 +59,17 @@ class Note:
     reads_kept: bool = False
     volume: Space | None = None
     sealed_until: int | None = None
-    """The last entry in its verified segments. None from a release that needs the whole journal in etcd."""
+    """The last journal entry in the controller's verified segments. None from a release that needs the whole journal in etcd."""
 
     @property
     def vantage(self) -> str:
         return self.report.vantage if self.report else ""
 
     def advantage_over(self, other: "Note") -> str:
-        """Why this controller should lead instead of the other; "" if it should not.
+        """Returns why this controller should lead instead of the other, or "".
 
-        Sight comes first, then zones. The order has no cycle, so controllers that each lack something keep their places.
+        Reaching vantages and clusters counts first, then usable zones. The ranking has no cycle, so controllers with different
+        problems do not pass the lease back and forth.
         """
         ours, theirs = (
             {name for name in ("vantages", "clusters") if getattr(one, name)} for one in (self, other)
@@ -113,7 +120,7 @@ class Peers:
             self._votes.popleft()
 
     async def run(self, replica: ReplicatedStore, name: str) -> None:
-        """`name`: of this controller's note, the same after a restart."""
+        """Exchanges notes until cancelled. `name`: the key of this controller's note, which stays the same after a restart."""
         clock = self._context.ports.clock
         while True:
             self._turn += 1
@@ -160,9 +167,10 @@ class Peers:
         )
 
     def _read(self, name: str, note: Note) -> bool:
-        """Returns whether its observations were taken.
+        """Processes another controller's note, and returns whether its observations were accepted.
 
-        A note was written after the turn of ours that it has heard. That bounds its age without any clock of the other machine.
+        A note is newer than the note of ours that it acknowledges in `heard`. That bounds its age without using the other
+        machine's clock.
         """
         context, before, self._notes[name] = self._context, self._notes.get(name), note
         now, earliest = (
@@ -190,7 +198,7 @@ class Peers:
         return [self._notes[name] for name, at in self._alive_at.items() if now - at < ALIVE_S]
 
     def _compare(self) -> None:
-        """Notes since when each other controller has been better than this one, and since when each lack has lasted."""
+        """Records since when each other controller has been fitter to lead, and since when each target has been unusable."""
         now, own, others = self._context.now().mono, self._own_note(), self._living()
         self._context.store_space.others = {
             one.vantage or one.holder: one.volume for one in others if one.volume
@@ -233,13 +241,13 @@ class Peers:
         return any(one.acting for one in self._living())
 
     def controllers(self) -> list[LivingController]:
-        """This controller and all that live; none without a store that they share."""
+        """Returns this controller and all live peers. Empty without a shared store."""
         if self._context.ports.shared_store is None:
             return []
         return [self._judged(one) for one in (self._own_note(), *self._living())]
 
     def _judged(self, note: Note) -> LivingController:
-        """With the lacks that have lasted. While another one is new, the controller does not count as checked."""
+        """Describes a controller with only its lasting problems. While it has a new problem, it does not count as checked."""
         now, fleet = self._context.now().mono, self._context.policy.fleet
         lasts_s = max(LASTS_S, 1.5 * fleet.timing.inventory_interval_s)
         lacks = tuple(
@@ -259,7 +267,9 @@ class Peers:
         )
 
     def rows(self) -> list[ControllerRow]:
-        """This controller and all that live, and a silent one for each controller of the policy that is missing."""
+        """Returns status rows for this controller and its live peers, and a `silent` row for each missing controller of the
+        policy.
+        """
         living = [self._own_note(), *self._living()]
         vacant = {one.name for one in self._context.policy.fleet.vantages if one.controller}
         vacant -= {one.report.vantage for one in living if one.report}

@@ -17,7 +17,9 @@ FOLLOW_EVERY_S, MEMBERS_EVERY_S, STATUS_EVERY_S = 0.25, 5.0, 1.0
 
 
 class Standby:
-    """`members`: of etcd, as last read. `followed_at`: when this standby was last up to date with etcd; None if it is not."""
+    """A standby controller's loops. `members`: the etcd members as last read. `followed_at`: when last in sync with etcd; None if
+    behind.
+    """
 
     def __init__(self, context: Context, reader: JournalReader, peers: Peers) -> None:
         self._context, self._reader, self._peers = context, reader, peers

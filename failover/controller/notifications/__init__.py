@@ -1,1 +1,1 @@
-"""Tells people of conditions: keeps the outbox in the store, and delivers from it beside the controller's loop."""
+"""Notifies people of conditions: keeps an outbox of alerts in the store, and delivers them without blocking the controller's loop."""

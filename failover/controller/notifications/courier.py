@@ -1,4 +1,7 @@
-"""Delivers the messages of one notifier, one at a time, with back-off."""
+"""Delivers the messages of one notifier, one at a time, with back-off.
+
+A `Topic` is an alert, and a `Thread` tracks that alert's messages from firing to resolution.
+"""
 
 import asyncio
 from collections.abc import Iterator, Mapping
@@ -18,11 +21,11 @@ from failover.supervision import start_task
 
 BACK_OFF_MAX_S = 30.0
 REFUSED_AGAIN_S = 300.0
-"""A message that was refused for good is offered again while its matter lasts: somebody may have mended the receiver."""
+"""Retry interval for a permanently rejected message while its alert lasts: somebody may have fixed the receiver."""
 OTHERWISE_AFTER_S = 30.0
 CHECK_EVERY_S = 10.0
 KEEP_NOTHING_OPEN = (NotifierType.SLACK, NotifierType.APPRISE)
-"""People read these, and need no resolution of news."""
+"""Notifier types that people read directly. They get no resolution message for one-off events (`NEWS`)."""
 HEARTBEAT = ("", None, MessageEvent.HEARTBEAT)
 
 
@@ -58,7 +61,7 @@ class Courier:
         self._attempts.clear()
 
     def turn(self, holding: Mapping[str, Topic], *, beats: bool) -> None:
-        """Starts the most urgent message that is due. `holding`: the topics as they are now."""
+        """Starts sending the most urgent message that is due. `holding`: the currently active alerts."""
         now, report = self._context.now(), self._context.report_defect
         if self._failing_since is not None and now.mono - self._failing_since >= OTHERWISE_AFTER_S:
             self._kept.outbox = passed_on(self._kept.outbox, self.notifier)
@@ -106,7 +109,10 @@ class Courier:
             )
 
     def _needs_repeat(self, thread: Thread, holding: Mapping[str, Topic]) -> bool:
-        """An adopted page is repeated once while its matter holds. That wakes somebody only if the copy was outdated."""
+        """Whether to resend a page that was recovered from a cluster's copy.
+
+        Such a page is resent once while its alert is active. That wakes somebody only if the copy was outdated.
+        """
         delivery, topic = thread.at(self.notifier.name), holding.get(thread.topic.key)
         holds = topic is not None and topic.begins_after_s is not None and WANING not in topic.details
         return holds and thread.ended is None and delivery is not None and delivery.adopted

@@ -1,6 +1,9 @@
-"""Begins and ends threads as conditions come and go, and lets a courier deliver for each notifier. The controller never waits for it.
+"""Opens and resolves alerts as conditions come and go, without ever blocking the controller.
 
-The acting controller does this. While none can act, a standby tells of that and of incidents, and ends nothing.
+A `Topic` is an alert, a `Thread` tracks the alert's messages, and a `Courier` delivers them for one notifier.
+
+The leader does this work. While no controller can lead, a standby controller reports that fact and any incidents, but resolves
+nothing.
 """
 
 import asyncio
@@ -27,12 +30,12 @@ from failover.status.document import NotifierRow, Status
 from failover.supervision import cancel_and_wait, start_task
 
 RELEARN_S = 90.0
-"""A new leader needs up to a minute to find blind spots and differences again. Until then their absence proves nothing."""
+"""A new leader needs up to a minute to rediscover monitoring gaps and drift. Until then, their absence resolves no alert."""
 KNOWN_AT_ONCE = frozenset(
     {"no-controller", "left-by-detach", "detached", "journal", "paused", "doubt", *DECISIONS}
 )
 UNLED_S = 10.0
-"""How long no controller must have been able to act before that pages."""
+"""How long there must be no leader before a page is sent."""
 STEADY_S = 3600.0
 """How long after a warm-up no undelivered message is dropped: a jump of the clock makes messages look old."""
 LOOKED_WITHIN_S = 30.0
@@ -40,15 +43,14 @@ LOOKED_WITHIN_S = 30.0
 
 LOOK_EVERY_S = 3.0
 RECONNECT_S = 30.0
-"""After the network has returned, a controller hears of the acting one within this time."""
+"""After the network has returned, a controller learns of the leader within this time."""
 
 
 class Isolation:
     """Holds back the page `no-controller` while this controller reaches no receiver.
 
-    Such a controller is probably cut off alone, and another one acts. Its page would arrive when the network returns, and be untrue.
-
-    Looks at the way to the receivers only while no controller is known to act.
+    Such a controller is probably isolated while another one leads. Its page would arrive when the network returns, and be
+    false. Connectivity to the receivers is tested only while no leader is known.
     """
 
     def __init__(self, context: Context, sender: Sender) -> None:
@@ -91,7 +93,7 @@ class Dispatcher:
         self._couriers: dict[str, Courier] = {}
         self._holding: dict[str, Topic] = {}
         self._holds_since: dict[str, float] = {}
-        """Topics that hold without an open thread."""
+        """Since when each active alert without an open thread has been active."""
         self._seen: tuple[Status, Sequence[Condition]] | None = None
         self._seen_at = self._speaks_since = self._warmed_up_at = float("-inf")
         self._role: object = None
@@ -195,11 +197,13 @@ class Dispatcher:
         )
 
     async def outbox_text(self) -> str:
-        """For a detached store, which has to resolve the pages that were sent from memory. Raises StoreError."""
+        """Returns the outbox for a detached store, whose leader must also resolve pages recorded only in memory. Raises
+        StoreError.
+        """
         return await self._kept.as_text()
 
     def passed_test(self, name: str) -> None:
-        """The notifier's receiver has taken a test: its trouble is over, and what waits goes now."""
+        """Clears a notifier's error after a successful test, and retries its pending messages at once."""
         self._kept.outbox = self._kept.outbox.with_trouble(name, "", self._context.now().wall)
         if name in self._couriers:
             self._couriers[name].try_again()

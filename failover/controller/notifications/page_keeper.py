@@ -1,4 +1,4 @@
-"""Keeps a copy of the open pages in a few clusters, and gives the leader's outbox those that it lacks."""
+"""Backs up the unresolved pages in a few clusters, and restores any that are missing from the leader's outbox."""
 
 from collections.abc import Iterable
 

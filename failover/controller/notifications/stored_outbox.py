@@ -17,7 +17,9 @@ READ_EVERY_S = 5.0
 
 
 def with_new_pages(ours: str, theirs: str, shared: str) -> str:
-    """Our stored outbox, with the threads that others have begun since both had `shared`. A damaged outbox has no threads."""
+    """Returns the outbox `ours`, plus the alerts opened in `theirs` since their common version `shared`. A damaged outbox counts
+    as empty.
+    """
     own, other, base = map(_or_empty, (ours, theirs, shared))
     old = {one.id for one in (*base.threads, *own.threads)}
     new = replace(own, threads=tuple(one for one in other.threads if one.id not in old))
@@ -39,12 +41,12 @@ class StoredOutbox:
         self.outbox = self._stored = Outbox()
         self._task: asyncio.Task[None] | None = None
         self.inherited: set[object] = set()
-        """The threads that were stored already when this controller began to send."""
+        """The alert threads that were already stored when this controller began to send."""
         self._began = float("-inf")
         self._failed = self._read = self._continuous = False
 
     def read_anew(self) -> None:
-        """Another controller may have changed the outbox."""
+        """Forces a new read, because another controller may have changed the outbox."""
         self._read = self._continuous = False
 
     @property
@@ -72,7 +74,9 @@ class StoredOutbox:
         return self._read or self.is_away
 
     def may_send(self, thread: Thread) -> bool:
-        """A thread is stored before it is sent: after a crash, the next leader must resolve it."""
+        """Whether the alert is stored, or the store is unavailable. Storing comes first, so the next leader can resolve it after a
+        crash.
+        """
         return self.is_away or any(one.id == thread.id for one in self._stored.threads)
 
     def keep(self, *, follow: bool) -> None:
@@ -114,7 +118,9 @@ class StoredOutbox:
         return msgspec.json.encode(whole).decode()
 
     def _decoded(self, text: str) -> Outbox | None:
-        """Fields of a later release are left out. A damaged outbox is replaced: conditions that hold are sent again."""
+        """Decodes the outbox, ignoring fields of a later release. None if damaged: it is then replaced, and active alerts are
+        resent.
+        """
         try:
             return msgspec.json.decode(text, type=Outbox)
         except msgspec.DecodeError as error:

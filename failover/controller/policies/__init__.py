@@ -1,1 +1,1 @@
-"""Follows the source of the policy and the manifests, a folder or the store, and puts each new version in force."""
+"""Watches the policy and manifests, in a folder or in the store, and activates each new version."""

@@ -1,4 +1,4 @@
-"""Puts policies and manifests in force, and follows their source. Probes and readings change with them."""
+"""Activates new policies and manifests as their source changes, and updates the probes and inventory reads to match."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -56,7 +56,7 @@ class ActivePolicy:
             await context.append([("", PolicyLoaded(generation=policy.generation, previous=previous))])
 
     async def use_manifests(self, manifests: Mapping[ApplicationName, Manifests]) -> None:
-        """Take on the manifests of the policy's applications. Only a deploy brings them anywhere."""
+        """Loads the manifests of the policy's applications. Only a deploy applies them to clusters."""
         releases, ports = self._context.releases, self._context.ports
         if manifests and not releases.key:
             await releases.make_key(ports.store, ports.random)
@@ -100,7 +100,9 @@ class ActivePolicy:
             self._send_probes()
 
     def checks_at(self, name: ApplicationName, cluster: ClusterName) -> list[ProbeDefinition]:
-        """The application's probe in a cluster, or else its inferred checks. Both go as checks, which no verdict counts."""
+        """Returns the application's probe in a cluster, or else its inferred checks. Both are sent as checks, which affect no
+        verdict.
+        """
         context, subject = self._context, Subject(cluster=cluster, application=name)
         if name not in self.probes.duties:  # a command without a controller has no turns
             self.follow_duties()
@@ -116,7 +118,7 @@ class ActivePolicy:
         self._observe_anew()
 
     def follow_members(self) -> None:
-        """A zone was read: probe the load balancers to which its members lead now."""
+        """After a zone was read, probes the load balancers to which its routing records now point."""
         policy, zones = self._context.policy, self._context.observed.zones.values()
         if self.probes.follow_members(policy, zones):
             self._send_probes()
@@ -128,7 +130,9 @@ class ActivePolicy:
         await self.source.watch(self._changes.put_nowait, self._tell_problems)
 
     async def follow_policy(self) -> None:
-        """Take on changed policies. One that cannot be followed is reported like an invalid file and changes nothing (I29)."""
+        """Activates changed policies. A policy that cannot be activated is reported like an invalid file and changes nothing
+        (I29).
+        """
         while True:
             changed = await self._changes.get()
             try:
@@ -138,7 +142,7 @@ class ActivePolicy:
                 self._tell_problems()
 
     async def follow_manifests(self, every_s: float) -> None:
-        """Take on changed manifests, again where the store did not answer."""
+        """Loads changed manifests periodically, retrying after a store error."""
         while True:
             with suppress(StoreError):
                 await self._take_manifests()
@@ -152,7 +156,7 @@ class ActivePolicy:
                 self._targets_changed()
 
     async def read_source(self) -> None:
-        """Take on the source's contents at once: a deploy or a push has just changed them. Raises UsageError."""
+        """Reloads the source at once, because a deploy or push has just changed it. Raises UsageError."""
         if (changed := await self.source.refresh_rendered()) is not None:
             await self._adopt(changed)
         self.source.require_valid()

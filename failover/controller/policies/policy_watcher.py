@@ -204,7 +204,7 @@ class PolicySource:
         return await self.refresh() or policy
 
     def not_deployable(self) -> Mapping[ApplicationName, tuple[Problem, ...]]:
-        """`manifest_problems`, and the applications whose folder waits to be rendered: their manifests are not those of the files."""
+        """Returns `manifest_problems`, plus the applications whose manifests are outdated because their folder awaits rendering."""
         incident = self.renderings.incident()
         sentence = (
             f"its folder is not rendered while {incident}, and the version that was deployed last stays in force: deploy "

@@ -1,4 +1,4 @@
-"""Renders charts and Kustomize folders beside a running controller: in threads, and never while an incident is open."""
+"""Renders Helm charts and Kustomize folders in background threads of the controller, but never during an incident."""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -11,11 +11,11 @@ from failover.rendering import Renderer
 from failover.supervision import Report, start_task, to_the_log
 
 AT_ONCE = 2
-"""One program that hangs holds up no other application."""
+"""Concurrent renderers, so that one hanging renderer does not block other applications."""
 
 
 def open_incident(context: Context) -> str:
-    """A confirmed loss, or an unfinished run that answers one, as a clause; "" if there is neither."""
+    """Describes a confirmed loss or an unfinished failover run, for example `east is lost`. "" if there is neither."""
     for verdict in context.judgement.verdicts:
         if verdict.subject.application is None and verdict.kind.no_longer_serves and verdict.confirmed:
             return f"{verdict.subject.cluster} is lost"
@@ -36,13 +36,13 @@ class Renderings:
         self._turns = asyncio.Semaphore(AT_ONCE)
 
     def begin(self, orders: Iterable[RenderOrder]) -> None:
-        """Start those that are due, and return at once."""
+        """Starts the renderings that are due, without waiting."""
         for order in orders:
             if order not in self._tasks and self.renderer.is_due(order) and not self.incident():
                 self._tasks[order] = start_task(partial(self._render, order), self.report)
 
     async def finish(self, orders: Iterable[RenderOrder], within_s: float) -> None:
-        """Wait for those that have no result yet. They go on if the wait ends first."""
+        """Waits up to `within_s` for the renderings that have no result yet. They continue after a timeout."""
         new = [order for order in orders if self.renderer.known(order) is None]
         self.begin(new)
         if tasks := [self._tasks[order] for order in new if order in self._tasks]:

@@ -1,4 +1,4 @@
-"""Fills in what one replica of each workload in the manifests requests, by the rules for pods."""
+"""Computes the resource requests of one replica of each workload in the manifests, by the Kubernetes rules for pods."""
 
 import json
 from collections.abc import Mapping
@@ -20,7 +20,7 @@ def with_requests(found: Mapping[ApplicationName, Manifests]) -> dict[Applicatio
 
 
 def _with_requests(manifest: Manifest, among: Manifests) -> Manifest:
-    """A template that no cluster would take keeps the usual: the servers' dry run names its mistake before a deploy."""
+    """Adds the resource requests. An invalid pod template keeps the defaults: the server-side dry run reports it before a deploy."""
     if manifest.ref.workload is None:
         return manifest
     holders = (one for one in among.objects if one.ref == manifest.traits.template)

@@ -55,7 +55,7 @@ async def revisions_in(store: Store) -> tuple[int, list[PolicyRevision]]:
 
 
 def _key_of(number: int) -> str:
-    """The store deletes nothing, so revisions share places. One place is spare: a push that is cut short destroys none."""
+    """Returns a revision's key. Keys are reused, since the store deletes nothing. A spare key keeps an interrupted push harmless."""
     return f"{REVISIONS_KEY}/{number % (REVISIONS_KEPT + 1)}"
 
 
@@ -147,7 +147,9 @@ class StoredPolicySource(PolicySource):
             self._team_changes += 1
 
     def validate(self, bundle: Bundle) -> LoadResult:
-        """It blocks. The last result is kept: a push is checked, stored and loaded in a row. Raises PolicyError."""
+        """Loads a bundle, blocking. Caches the last result, since a push is checked, stored and loaded in a row. Raises
+        PolicyError.
+        """
         known = self._validated
         if known is None or known[0] != bundle:
             known = self._validated = (bundle, load_bundle(bundle, self.confinement))

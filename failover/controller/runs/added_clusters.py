@@ -1,4 +1,4 @@
-"""Checks that the clusters which a name is about to gain after a loss still run what the plan saw ready there (I11)."""
+"""Before a failover adds clusters to a DNS name, checks that they still run the workloads that were ready at planning (I11)."""
 
 from failover.controller.state.context import Context
 from failover.execution.guards.record_rules import owners_in
@@ -9,7 +9,10 @@ from failover.model.steps import ChangeRecordsStep
 
 
 def emptied_meanwhile(context: Context, run: Run, step: ChangeRecordsStep) -> Refusal | None:
-    """A run may be halted for minutes between its waits and this step. After the refusal, automation plans anew."""
+    """Refuses the step if an added cluster no longer has a ready replica. Automation then plans again.
+
+    A run may be halted for minutes between its readiness waits and this step.
+    """
     added = {
         entry.name
         for item in (step.changes if run.plan.run_kind.answers_loss else ())
