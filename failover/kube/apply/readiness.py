@@ -1,4 +1,4 @@
-"""Reads how far objects are, for waits and for listings. `ready_rules` judges them."""
+"""Reads the readiness of objects, for deploys that wait and for listings. The rules are in `ready_rules`."""
 
 import json
 from collections import defaultdict
@@ -28,7 +28,7 @@ ReadWhole = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]
 
 REPLAY_S = 2
 GETS_MAX = 32
-"""More objects of one kind and namespace are read by a list."""
+"""Above this many objects of one kind and namespace, one list request replaces the single requests."""
 GONE = Readiness(progress=Progress.UNKNOWN, detail="it was deleted before its end was seen")
 DELETED = Readiness(progress=Progress.UNKNOWN, detail="it was deleted")
 
@@ -118,7 +118,7 @@ def _is_open(state: ObjectState) -> bool:
 
 
 async def _replayed(path: str, owned: OwnedObject, lines: Lines) -> Readiness:
-    """The end of an object that is gone. A watch from its creation replays its changes while the API server keeps them."""
+    """The final state of a deleted object. A watch from its creation replays the changes, as long as the API server keeps them."""
     name = quote(f"metadata.name={owned.ref.name}")
     query = f"?watch=1&timeoutSeconds={REPLAY_S}&resourceVersion={quote(owned.resource_version)}&fieldSelector={name}"
     async with aclosing(lines(path + query, REPLAY_S + 5.0)) as events:

@@ -1,4 +1,6 @@
-"""Defines ready for built-in kinds. The rules follow `kubectl rollout status` and kstatus; docs/development/placement-details.md has them as a table."""
+"""Readiness rules for built-in kinds, following `kubectl rollout status` and kstatus. docs/development/placement-details.md has
+the table.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -95,7 +97,7 @@ def _deployment(item: Item) -> Readiness:
 
 
 def _replica_set(item: Item) -> Readiness:
-    """Its status does not tell which template its pods run."""
+    """The status of a ReplicaSet does not show which template its pods run."""
     if _is_unseen(item):
         return UNSEEN
     wanted, up = int(spec_of(item).get("replicas", 1)), count_of(item, "availableReplicas")
@@ -174,7 +176,7 @@ def _pod(item: Item) -> Readiness:
 
 
 def _claim(item: Item) -> Readiness:
-    """An unbound claim holds up no deploy: the pods that mount it do."""
+    """An unbound claim does not block a deploy. The deploy waits for the pods that mount it instead."""
     phase = status_of(item).get("phase")
     if phase == "Lost":
         return failed("its volume is lost")

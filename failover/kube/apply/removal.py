@@ -1,7 +1,7 @@
-"""Deletes objects that failover created, and lets go of those that it adopted.
+"""Deletes objects that failover created, and releases (stops managing) objects that it adopted.
 
-Each request names UID and resourceVersion. The epoch is written into the object first: a cluster's fence judges that write, so a
-controller that no longer leads deletes nothing.
+Each request names the UID and resourceVersion. The epoch is written into the object first. The cluster's fence checks that
+write, so a former leader cannot delete anything.
 """
 
 from collections import defaultdict
@@ -39,7 +39,7 @@ Send = Callable[..., Awaitable[dict[str, Any]]]
 
 
 class ObjectRemover:
-    """Removes objects of one cluster. `send` sends what changes something."""
+    """Removes objects of one cluster. All write requests go through `send`."""
 
     def __init__(
         self, transport: ObjectGetter, discovery: KindDiscovery, read_metadata: ReadMetadata, send: Send
@@ -124,9 +124,9 @@ class ObjectRemover:
     # -- removing ------------------------------------------------------------------------------------------------------
 
     async def remove(self, permit: Permit, change: ObjectChange) -> str:
-        """Delete an object, or let go of it. Returns what is worth a note. A deleted object may take its time to go.
+        """Deletes or releases an object, without waiting for it to disappear. Returns a note such as "was gone already", or "".
 
-        Raises Conflict where it is another object now, or another manager has adopted it.
+        Raises Conflict if the object was replaced, or another manager has adopted it.
         """
         resource = await self._discovery.preferred(change.object.group, change.object.kind)
         if resource is None:
@@ -150,7 +150,9 @@ class ObjectRemover:
         raise AssertionError("unreachable")
 
     async def _mark(self, permit: Permit, change: ObjectChange, path: str, version: str) -> dict[str, Any]:
-        """Write our epoch into the object, and the name of its heir. A fence refuses this to a controller that no longer leads."""
+        """Writes the epoch into the object, and the application that takes the object over (`heir`). The fence rejects this write
+        from a former leader.
+        """
         marks = {"annotations": {EPOCH_ANNOTATION: str(int(permit.epoch))}}
         if change.heir is not None:
             marks["labels"] = {APPLICATION_LABEL: change.heir}
@@ -169,7 +171,7 @@ class ObjectRemover:
         await self._send(permit, "DELETE", path, body)
 
     async def _release(self, permit: Permit, path: str, marked: dict[str, Any]) -> None:
-        """Take our marks and our ownership of fields away. The field manager names the epoch, as for a change of replicas."""
+        """Removes failover's markers and field ownership. The field manager's name contains the epoch, as when scaling."""
         metadata = marked["metadata"]
         others = [
             entry

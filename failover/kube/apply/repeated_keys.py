@@ -1,7 +1,8 @@
-"""Replaces the apply of a manifest that repeats the key of a list, such as one container port under two names.
+"""Writes manifests with a duplicate list key, such as one container port under two names.
 
-An API server stores such a list, and refuses it only in a server-side apply. So one create or one merge patch writes the whole
-change, and pods roll once. It names the manager of our applies, because the fence judges no other. Its fields then pass to our apply.
+The API server can store such a list, but rejects it in a server-side apply. A single create or merge patch (the `stand_in`)
+therefore writes the whole change, so pods roll only once. The write uses the field manager of failover's applies, because the
+fence checks no other. Its fields then pass to failover's apply entry.
 """
 
 from collections.abc import Iterator, Mapping

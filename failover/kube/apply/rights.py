@@ -1,4 +1,6 @@
-"""Works out the rights on the objects of an application's manifests. Roles and bindings take more: `model/rbac.py`."""
+"""Works out the permissions (`rights`) needed for the objects in an application's manifests. Roles and bindings need more: see
+`model/rbac.py`.
+"""
 
 import json
 from collections import defaultdict
@@ -12,7 +14,7 @@ from failover.model.workload_kinds import guessed_plural
 APPLYING = ("create", "get", "patch")
 """A deploy needs these."""
 ALONE = ("create", "delete", "get", "patch")
-"""Of Secrets: a list would show all of them."""
+"""The verbs for Secrets. `list` is left out, because it would reveal all Secrets."""
 SHARED = (*ALONE, "list")
 JOBS = ("batch", "jobs")
 Plurals = Mapping[tuple[str, str], str]
@@ -58,7 +60,7 @@ def object_rules(
 
 
 def with_resources(manifests: Iterable[Manifest], served: Plurals) -> list[tuple[tuple[str, str], Manifest]]:
-    """Each manifest after the (group, plural) of its kind."""
+    """Pairs the (group, plural) of each manifest's kind with the manifest."""
     manifests = tuple(manifests)
     plurals = {**served, **defined_plurals(manifests)}
     found = []
@@ -69,7 +71,7 @@ def with_resources(manifests: Iterable[Manifest], served: Plurals) -> list[tuple
 
 
 def plural_of(ref: ObjectRef) -> str:
-    """The resource of a kind that no definition at hand names."""
+    """The plural of a kind for which no definition is available."""
     return ref.scaled.plural if ref.scaled is not None else guessed_plural(ref.kind)
 
 

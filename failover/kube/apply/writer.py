@@ -41,7 +41,7 @@ SCHEMA_WITHIN_S = 3.0
 SERVED_POLL_S = 0.05
 RawObject = dict[str, Any]
 SendObject = Callable[..., Awaitable[RawObject]]
-"""`KubeCluster._send`: it checks the permit right before the bytes go."""
+"""`KubeCluster._send`, which checks the permit immediately before sending."""
 T = TypeVar("T")
 
 LEAK_CHARS_MIN = 8
@@ -49,7 +49,7 @@ LEAK_CHARS_MIN = 8
 
 
 class ObjectWriter:
-    """Applies objects in one cluster. `send` sends what changes something."""
+    """Applies objects in one cluster. All write requests go through `send`."""
 
     def __init__(
         self, transport: ObjectGetter, discovery: KindDiscovery, clock: Clock, send: SendObject
@@ -60,12 +60,12 @@ class ObjectWriter:
         self.members: Collection[ObjectRef] = ()
         """The Clusters that are members of a database. They keep their role and their fence."""
         self._read_last: dict[ObjectRef, tuple[str, str, str]] = {}
-        """(UID, resourceVersion, substance) of workloads as last read."""
+        """(UID, resourceVersion, spec fingerprint) of workloads as last read."""
         self._redefined: dict[tuple[str, str], float] = {}
         """When we have changed the definition of an (apiVersion, kind), in monotonic seconds."""
 
     def note_read(self, state: ObjectState, item: Mapping[str, Any]) -> None:
-        """Remember a workload as a comparison saw it: an apply may follow although its status has moved since."""
+        """Remembers a workload as a comparison saw it, so that the apply can proceed if only the status has changed since."""
         busy = state.ref.kind in WITH_BUSY_STATUS or state.ref in self.members or state.ref.template_only
         if state.ref.workload is not None or (busy and "spec" in item):
             self._read_last[state.ref] = (state.uid, state.resource_version, _spec_fingerprint(item))
@@ -103,7 +103,7 @@ class ObjectWriter:
             raise OutcomeUnknown(sentence, target=self._target) from None
 
     async def under_new_schema(self, sent: RawObject, request: Callable[[], Awaitable[T]]) -> T:
-        """Make a request, and again while it fails by the schema of a definition that we have just changed."""
+        """Sends a request, and retries schema errors for a short time after failover has changed the kind's definition."""
         changed_at = self._redefined.get((sent["apiVersion"], sent["kind"]), float("-inf"))
         while True:
             try:
@@ -116,7 +116,9 @@ class ObjectWriter:
     async def _create_with_permissions(
         self, permit: Permit, path: str, sent: RawObject, change: ObjectChange
     ) -> RawObject:
-        """Binds the spare role in a new namespace. If that was interrupted, the first object in the namespace binds it."""
+        """Creates an object. In a new namespace, binds the spare role that gives the controller its permissions there. If that was
+        interrupted, creating the namespace's first object binds the role.
+        """
         ref = change.object
         try:
             item = await unless_lost(self._transport, ref.namespace, self._create(permit, path, sent, change))
@@ -254,7 +256,9 @@ class ObjectWriter:
         return await self._send(permit, write.method, write.path, write.body, content_type=write.content_type)
 
     async def _apply(self, permit: Permit, path: str, sent: RawObject, *, force: bool) -> RawObject:
-        """Our own managers give way without a person's word. The version in `sent` keeps others from slipping in between."""
+        """Sends the apply, forcing automatically if all conflicts are with managers that `gives_way` accepts. The resourceVersion
+        in `sent` excludes concurrent writes.
+        """
         path = f"{path}?fieldManager={MANAGER}"
         if not force:
             try:
@@ -329,9 +333,9 @@ def without_values(sentence: str, sent: Mapping[str, Any]) -> str:
 
 
 def hide_values(sentence: str, item: Mapping[str, Any]) -> str:
-    """Keeps the values of Secrets out of sentences. API servers, quotas and webhooks may quote what they refuse.
+    """Returns the message, or a placeholder if the message quotes a value of this Secret.
 
-    The sentence, or one that says why it is not shown: it quotes a value of this Secret.
+    API servers, quotas and webhooks may quote the values that they refuse.
     """
     parts = {sentence[start : start + LEAK_CHARS_MIN] for start in range(len(sentence) - LEAK_CHARS_MIN + 1)}
     for value in _values(item):

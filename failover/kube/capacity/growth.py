@@ -1,4 +1,6 @@
-"""Finds out whether a cluster adds nodes for pods that find none, and how much room its limits leave for that."""
+"""Detects node autoscaling (GKE Autopilot, Karpenter, cluster autoscaler), and computes how much capacity it can still add: the
+cluster's `Growth`.
+"""
 
 import re
 from collections import Counter
@@ -20,7 +22,7 @@ GIB = 1 << 30
 GUESS = {CPU: 64_000, MEMORY: 256 * GIB, PODS: 640}
 """Sixteen common nodes. CPU in millicores, memory in bytes."""
 LEAST_MEMORY_A_CORE, MOST_MEMORY_A_CORE, PODS_A_CORE = 2 * GIB, 8 * GIB, 10
-"""Of the clouds' common machines. They give the amounts that a limit does not name."""
+"""Ratios of common cloud machines, used to estimate resources that a limit does not specify."""
 POOL_LABELS = (
     "eks.amazonaws.com/nodegroup",
     "alpha.eksctl.io/nodegroup-name",
@@ -35,9 +37,10 @@ _OLD_GROUP = re.compile(r"Name:\s+(\S+)\s+Health:.*?cloudProviderTarget=(\d+) \(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Growth:
-    """The room that new nodes would add. `why`: its source, as a sentence.
+    """The capacity that new nodes would add. `why`: a sentence naming the source.
 
-    `guess`: no limit tells it. `certain`: ordinary pods do get new nodes; else the amounts are only a proposal.
+    `guess`: estimated, because no limit is known. `certain`: ordinary pods do get new nodes; otherwise the amounts are only a
+    proposal.
     """
 
     free: Mapping[str, int]
@@ -47,7 +50,7 @@ class Growth:
 
 
 async def find_growth(cluster: OwnedCluster) -> Growth | None:
-    """None for a cluster that adds no nodes, as far as its owner may read that."""
+    """The capacity that node autoscaling can add. None if no autoscaler is visible with the cluster owner's permissions."""
     nodes = await cluster.nodes() or []
     found = []
     for look in (_autopilot, _karpenter, _cluster_autoscaler):
@@ -72,7 +75,7 @@ def overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
 
 
 async def _autopilot(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | None:
-    """Only Autopilot serves this kind, and names its nodes so."""
+    """Detects GKE Autopilot by the kind AllowlistedWorkload or the node name prefix `gk3-`."""
     named = any(node["metadata"]["name"].startswith("gk3-") for node in nodes)
     if named or await cluster.discovery.find("auto.gke.io/v1", "AllowlistedWorkload") is not None:
         return Growth(
@@ -92,7 +95,7 @@ async def _karpenter(cluster: OwnedCluster, _: Sequence[Item]) -> Growth | None:
 
 
 def of_node_pools(pools: Sequence[Item]) -> Growth | None:
-    """The room that Karpenter's NodePools have left for pods without tolerations."""
+    """The capacity that Karpenter's NodePools have left for pods without tolerations."""
     growing = [pool for pool in pools if (pool.get("spec") or {}).get("replicas") is None]
     usable = [pool for pool in growing if _takes_any_pod(pool)]
     if not usable:
@@ -113,7 +116,7 @@ def _takes_any_pod(pool: Item) -> bool:
 
 
 def _is_tainted(node: Item) -> bool:
-    """Of a node, or of the template of one."""
+    """Whether a node or node template has a taint that blocks scheduling."""
     return any(
         one.get("effect") != "PreferNoSchedule" for one in (node.get("spec") or {}).get("taints") or ()
     )
@@ -139,7 +142,9 @@ def _amounts(quantities: Item) -> dict[str, int]:
 
 
 async def _cluster_autoscaler(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | None:
-    """It writes its status into its own namespace. Where a cloud runs it, there is no Deployment."""
+    """Detects the cluster autoscaler by the status ConfigMap in its namespace. If the cloud runs the autoscaler, there is no
+    Deployment.
+    """
     listed = await cluster.read(f"/api/v1/configmaps?fieldSelector=metadata.name%3D{STATUS_MAP}") or {}
     for item in listed.get("items") or ():
         return of_node_groups(str((item.get("data") or {}).get("status", "")), nodes)

@@ -10,13 +10,13 @@ NUMBER = re.compile(r"[+-]?[0-9]{1,19}")
 
 
 def matches_selector(selector: LabelSelector, labels: Mapping[str, str]) -> bool:
-    """An empty selector names everything."""
+    """Whether the labels match. An empty selector matches everything."""
     same = all(labels.get(key) == value for key, value in (selector.match_labels or {}).items())
     return same and matches(selector.match_expressions, labels)
 
 
 def matches(requirements: Iterable[Requirement] | None, labels: Mapping[str, str]) -> bool:
-    """All of these hold. A requirement with an unknown operator never holds."""
+    """Whether the labels meet all requirements. An unknown operator never matches."""
     return all(_holds(one, labels.get(one.key)) for one in requirements or ())
 
 

@@ -32,7 +32,7 @@ _TOLERATIONS = json.Decoder(list[Toleration] | None)
 
 @dataclass(frozen=True, slots=True)
 class PodEnvironment:
-    """What was read of a cluster beside its workloads. `services`: by namespace, where they could be read."""
+    """A cluster's pods, nodes, quotas and Services. `services`: by namespace, where they could be read."""
 
     pods: PodsSeen
     pools: NodePools
@@ -40,7 +40,9 @@ class PodEnvironment:
     services: Mapping[str, Sequence[ServiceObject]] = field(default_factory=dict)
 
     def complete(self, state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
-        """The state of a workload with everything that its surroundings say. `item`: the object. Raises ValueError."""
+        """Adds requests, scheduling limits, waiting pods and Services to a workload's state. `item`: the workload object. Raises
+        ValueError.
+        """
         ref, newest = state.ref, self.pods.newest(state.ref)
         written = msgspec.convert(pod_template(item), PodTemplate)
         template = written if newest is None else _as_admitted(written, newest)

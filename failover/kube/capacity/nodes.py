@@ -27,12 +27,12 @@ class ReadyNode:
 
     @property
     def reserved(self) -> bool:
-        """Only for workloads that tolerate its taints."""
+        """Whether the node only accepts workloads that tolerate its taints."""
         return bool(self.taints)
 
 
 def ready_node(node: Node) -> ReadyNode | None:
-    """None if it takes no pods. Raises KeyError or ValueError if its capacity cannot be read."""
+    """Parses a node; None if the node accepts no pods. Raises KeyError or ValueError if its capacity cannot be read."""
     taints = tuple(
         taint
         for taint in (node.spec.taints if node.spec is not None else None) or ()
@@ -45,7 +45,7 @@ def ready_node(node: Node) -> ReadyNode | None:
 
 
 def takes_pods(node: Node) -> bool:
-    """It is ready and not cordoned."""
+    """Whether the node is ready and not cordoned."""
     conditions = (node.status.conditions if node.status is not None else None) or ()
     ready = any(one.type == "Ready" and one.status == "True" for one in conditions)
     return ready and not (node.spec is not None and node.spec.unschedulable)

@@ -29,7 +29,7 @@ def pod_requests(spec: PodSpec) -> dict[str, int]:
 
 
 def pod_limits(spec: PodSpec) -> dict[str, int]:
-    """The same for limits. A resource without any limit is absent."""
+    """Like `pod_requests`, for limits. A resource without any limit is absent."""
     found = _most(spec, _limits)
     if spec.resources is not None and spec.resources.limits:
         found |= {name: one for name, one in amounts(spec.resources.limits).items() if _for_whole_pod(name)}
@@ -83,7 +83,7 @@ def _limits(needs: ResourceNeeds | None) -> dict[str, int]:
 
 
 def _for_whole_pod(resource: str) -> bool:
-    """A pod can request this resource as a whole."""
+    """Whether this resource can be requested at pod level."""
     return resource in (CPU, MEMORY) or resource.startswith("hugepages-")
 
 

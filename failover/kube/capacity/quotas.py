@@ -1,7 +1,6 @@
-"""Counts what the quotas of a namespace still allow, as the API server does when a pod is created.
+"""Counts how many more replicas a namespace's ResourceQuotas allow, and applies LimitRange defaults to containers.
 
-The source is the quota evaluator of pods (`pkg/quota/v1/evaluator/core`) of Kubernetes. Also here: what a LimitRange gives to
-containers that do not say what they need.
+Follows the pod quota evaluator of Kubernetes (`pkg/quota/v1/evaluator/core`), which runs when a pod is created.
 """
 
 from collections import defaultdict
@@ -47,7 +46,7 @@ class Quotas:
                     known.requests = {**(known.requests or {}), **(one.default_request or {})}
 
     def with_defaults(self, namespace: str, spec: PodSpec) -> PodSpec:
-        """A pod of a template, with what its namespace gives to containers that do not say what they need."""
+        """The pod spec with the namespace's default requests and limits filled in."""
         given = self._defaults.get(namespace)
         if given is None:
             return spec
@@ -58,7 +57,7 @@ class Quotas:
         )
 
     def room(self, namespace: str, replica: PodSpec, priority_class: str) -> tuple[QuotaRoom, ...]:
-        """Every quota that counts such a replica. Raises ValueError for an invalid quantity."""
+        """How many more such replicas each applicable quota allows. Raises ValueError for an invalid quantity."""
         found = []
         for quota in self._quotas.get(namespace, ()):
             if _covers(quota, replica, priority_class):
@@ -78,7 +77,7 @@ def _with(container: Container, given: ResourceNeeds) -> Container:
 
 
 def _left(quota: ResourceQuota, replica: PodSpec) -> int | None:
-    """Replicas that it still allows; None if it counts nothing that they need."""
+    """How many more replicas the quota allows; None if it limits no resource that they need."""
     hard = (quota.status.hard if quota.status is not None else None) or {}
     used = (quota.status.used if quota.status is not None else None) or {}
     containers = [*(replica.containers or ()), *(replica.init_containers or ())]
@@ -97,7 +96,7 @@ def _left(quota: ResourceQuota, replica: PodSpec) -> int | None:
 
 
 def _charged(replica: PodSpec) -> dict[str, int]:
-    """What a pod uses up, in the names of quotas."""
+    """A pod's usage, keyed by quota names such as `requests.cpu`."""
     found = {PODS: 1, "count/pods": 1}
     for name, amount in pod_requests(replica).items():
         if name == PODS:

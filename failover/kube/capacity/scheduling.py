@@ -31,7 +31,7 @@ HOST = ""
 
 
 class NodePools:
-    """The nodes of one cluster, in pools: each holds the nodes that the rules of some workloads name."""
+    """Groups a cluster's nodes into pools. A pool is the set of nodes that a workload's scheduling rules allow."""
 
     def __init__(self, ready: Mapping[str, ReadyNode], nodes: Sequence[NodeState]) -> None:
         self._ready = ready
@@ -95,7 +95,9 @@ class NodePools:
     def _spread_room(
         self, rule: SpreadConstraint, spec: TemplateSpec, requests: Resources, running_on: Mapping[str, int]
     ) -> int:
-        """No domain gets more than `maxSkew` above the one that fills up first. By default, a tainted node's domain counts too."""
+        """How many more replicas a spread constraint allows. No domain gets more than `maxSkew` above the one that fills up first.
+        By default, a tainted node's domain counts too.
+        """
         counted = self._admitting(
             TemplateSpec(
                 node_selector=None if rule.node_affinity_policy == "Ignore" else spec.node_selector,
@@ -116,7 +118,7 @@ class NodePools:
     def _left(
         self, key: str, nodes: Collection[str], requests: Resources, running_on: Collection[str]
     ) -> int:
-        """Domains without a replica that have room for one."""
+        """Counts the topology domains that have no replica yet, and capacity for one."""
 
         def domain(name: str) -> tuple[str, str]:
             value = self._ready[name].labels.get(key) if key else None
@@ -178,7 +180,7 @@ def uncounted_rule(template: PodTemplate, namespace: str) -> str:
 
 
 def _hard_spreads(template: PodTemplate, spec: TemplateSpec) -> list[SpreadConstraint]:
-    """Those that count the workload's own pods."""
+    """The `DoNotSchedule` spread constraints that select the workload's own pods."""
     labels = (template.metadata.labels if template.metadata is not None else None) or {}
     return [
         one
