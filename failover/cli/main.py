@@ -1,4 +1,4 @@
-"""The entry points of `failover` and `kubectl failover`: runs one command, and turns every end into one of the exit codes."""
+"""The entry points of `failover` and `kubectl failover`: runs one command, and maps its result or error to an exit code."""
 
 import atexit
 import gc
@@ -32,7 +32,7 @@ def _run_and_exit(name: str) -> None:
 
 
 def run_command(name: str) -> int:
-    """Run the command line; every end has one of the exit codes of `exit_codes`."""
+    """Run the command line and return a code from `exit_codes`."""
     try:
         _take_context(sys.argv)
         asked = fast_status.parse(sys.argv[1:])
@@ -59,7 +59,7 @@ def run_command(name: str) -> int:
 
 
 def _take_context(words: list[str]) -> None:
-    """Takes `--context NAME` out of the command line, wherever it stands, as kubectl does."""
+    """Remove `--context NAME` from any position in the command line, as kubectl does."""
     for at, word in enumerate(words):
         option, glued, name = word.partition("=")
         if option == "--context":

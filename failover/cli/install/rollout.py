@@ -1,4 +1,4 @@
-"""Brings each cluster's pods to their values and Secrets: first those that do not serve, then the standbys, then the leader."""
+"""Rolls out new Helm values and Secrets: first to controllers that are down, then to standby controllers, then to the leader."""
 
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -23,11 +23,11 @@ from failover.model.errors import LocalFault
 from failover.rendering import releases
 
 QUORUM_WITHIN_S = 15.0
-"""After this time without a quorum, the paths between the members are tried."""
+"""After this time without an etcd quorum, the network paths between the etcd members are tested."""
 
 
 def differs(site: Site) -> bool:
-    """Whether Helm has something to do there."""
+    """Whether the cluster needs a Helm install or upgrade."""
     if site.release is None or site.release.status != "deployed" or site.installed != site.values:
         return True
     ours, theirs = (
@@ -52,10 +52,10 @@ def apply_all(wanted: dict[Site, dict[str, object]]) -> None:
 
 
 class Rollout:
-    """`hellos`: asks the controllers, and returns the answers by cluster. `warm_s`: the time in which a new controller has its votes.
+    """Updates the clusters in a safe order. The methods raise Stop, TargetError.
 
-    `incidents`: (rule, sentence) for each reason not to restart a controller now.
-    Its methods raise Stop, TargetError.
+    `hellos`: queries the controllers and returns their answers by cluster. `warm_s`: the time that a new controller needs to
+    collect votes. `incidents`: (rule, message) for each reason not to restart a controller now.
     """
 
     def __init__(
@@ -109,7 +109,7 @@ class Rollout:
                 site.delete(f"{CORE}/pods/{pod['metadata']['name']}")
 
     def _change_one(self, site: Site, unreached: Sequence[Site], *, only_running: bool) -> None:
-        """The other two carry the quorum meanwhile. Once it is back, it has to follow the store again."""
+        """Update one controller while the other two keep the quorum, and wait until it follows the store again."""
         others = [
             one
             for one in self._layout.controllers
@@ -177,7 +177,7 @@ class Rollout:
         until(lacking, self._wanted.timeout_s)
 
     def replace_member(self) -> None:
-        """The two others stay as they are until the new member has joined."""
+        """Replace a lost etcd member. The other two stay unchanged until the new member has joined."""
         layout, lost, timeout_s = self._layout, self._wanted.replace, self._wanted.timeout_s
         survivors = [one for one in layout.controllers if one.name in layout.earlier and one.name != lost]
         new = next((one for one in layout.controllers if one not in survivors), None)
@@ -236,7 +236,7 @@ class Rollout:
 
 
 def _pods_on_volumes(site: Site) -> dict[str, str]:
-    """Their names by uid. The pod of a scheduled backup holds the controller's claim even after it has ended."""
+    """Return the names, by uid, of pods that use the volumes. Even a finished backup pod holds the controller's claim."""
     found = (one["metadata"] for part in ("etcd", "controller", "backup") for one in site.pods(part))
     return {one["uid"]: one["name"] for one in found}
 
@@ -262,12 +262,12 @@ def peer_of(site: Site) -> tuple[str, str, int]:
 
 
 def _holds_the_store(site: Site) -> bool:
-    """Whether a restart there takes something away."""
+    """Whether the cluster serves the store: its etcd member is ready or, without etcd, its controller."""
     return site.runs("etcd") if site.workload("etcd") or site.pods("etcd") else site.runs("controller")
 
 
 def _has_started(pod: Data) -> bool:
-    """Whether a member's container runs. One that restarts for a lost volume does not count: no firewall closes its port."""
+    """Whether an etcd container runs. A crash loop after a lost volume does not count, since no firewall is at fault."""
     return not has_lost_its_volume(pod) and any(
         "running" in one.get("state", {}) for one in pod.get("status", {}).get("containerStatuses", ())
     )

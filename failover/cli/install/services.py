@@ -11,7 +11,7 @@ OF_THE_SERVICE = ("controller", "etcd", "dashboard", "service", "proposed")
 
 
 def make_services(layout: Layout, options: Installing) -> None:
-    """A release that runs something keeps it: it only gets the Service that it lacks."""
+    """Create the missing Services and wait for their addresses. Running workloads stay unchanged."""
     wanted: dict[Site, dict[str, object]] = {}
     for site in () if options.gitops else layout.sites:
         if not site.pods():

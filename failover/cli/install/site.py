@@ -1,4 +1,7 @@
-"""One cluster while something is installed there: its release, Secrets, pods and volumes."""
+"""Defines `Site`, the installer's access to one cluster: its Helm release, Secrets, pods and volumes.
+
+A `part` is a component of failover: etcd, controller, vantage or heartbeat.
+"""
 
 import asyncio
 import base64
@@ -26,7 +29,7 @@ CORE, APPS = f"/api/v1/namespaces/{NAMESPACE}", f"/apis/apps/v1/namespaces/{NAME
 OURS = "labelSelector=app.kubernetes.io/part-of%3Dfailover"
 PART_LABEL = "app.kubernetes.io/component"
 RESTART = "failover/restart"
-"""An annotation of a part's Secret: the pods that began with its earlier content."""
+"""An annotation on a component's Secret that lists the pods which started with the Secret's earlier content."""
 PORTS = {"api": 7443, "dashboard": 7480, "etcd": 2379, "peer": 2380}
 WORKLOADS = {
     "etcd": "statefulsets",
@@ -48,7 +51,7 @@ def chart_defaults() -> Data:
 
 @cache
 def background_loop() -> asyncio.AbstractEventLoop:
-    """Requests run beside the command, so that Ctrl-C ends any wait at once."""
+    """Return an event loop in a background thread, so that Ctrl-C interrupts any wait at once."""
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, daemon=True).start()
     return loop
@@ -60,7 +63,7 @@ def wait(work: Coroutine[Any, Any, T]) -> T:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HelmRelease:
-    """`secret`, `status`: of the latest revision of Helm's release. The rest is of the last one that was deployed."""
+    """`secret` and `status` describe the latest Helm revision; the other fields, the last successfully deployed revision."""
 
     secret: str
     status: str
@@ -70,9 +73,10 @@ class HelmRelease:
 
 @dataclass(eq=False, kw_only=True)
 class Site:
-    """Its methods raise TargetError. `values`: of the chart, as they should be. `address`: its entry of `controllers` there.
+    """One cluster of an installation. The methods raise TargetError.
 
-    `printed`: the values that `--print` wrote and another tool has applied.
+    `values`: the desired chart values. `address`: this cluster's entry in the value `controllers`. `printed`: the values that
+    `--print` wrote and another tool has applied.
     """
 
     context: str
@@ -115,11 +119,11 @@ class Site:
         return int(service["nodePorts"][name]) if service["type"] == "NodePort" else PORTS[name]
 
     def nodes(self) -> list[Data]:
-        """Empty where the person may not read them."""
+        """Return the cluster's nodes, or [] if the user may not read them."""
         return wait(self.cluster.nodes()) or []
 
     def get(self, path: str) -> Data:
-        """{} for nothing. Raises Stop if the person may not read it."""
+        """Read an object; {} if it does not exist. Raises Stop if the user may not read it."""
         if (found := wait(self.cluster.read(path))) is None:
             raise Stop(
                 exit_codes.ERROR,
@@ -160,7 +164,7 @@ class Site:
         return self.items(f"{CORE}/secrets?{OURS}")
 
     def fleet(self) -> str:
-        """The one whose release or Secrets it has; "" for none."""
+        """Return the fleet whose release or Secrets are in this cluster, or ""."""
         marks = (one["metadata"].get("annotations", {}).get(FLEET_MARK, "") for one in self.secrets())
         return str(
             self.installed.get("fleet", "of unknown name")

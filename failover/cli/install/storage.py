@@ -1,4 +1,4 @@
-"""The store's volumes: whether a cluster's StorageClass can work, which to propose, and how they grow."""
+"""Manages the store's volumes: checks a cluster's StorageClass, proposes one if needed, and enlarges volumes."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -16,7 +16,7 @@ STORAGE = "/apis/storage.k8s.io/v1"
 
 
 def _classes(site: Site) -> dict[str, Data] | None:
-    """By name; None where the person may not read them."""
+    """Return the StorageClasses by name, or None if the user may not read them."""
     found = wait(site.cluster.items(f"{STORAGE}/storageclasses"))
     return None if found is None else {one["metadata"]["name"]: one for one in found}
 
@@ -27,14 +27,14 @@ def _drivers(site: Site) -> set[str] | None:
 
 
 def _default(classes: dict[str, Data]) -> str:
-    """Of several, Kubernetes takes the newest."""
+    """Return the default StorageClass's name. Kubernetes uses the newest of several defaults."""
     found = [one["metadata"] for one in classes.values()]
     marked = [one for one in found if one.get("annotations", {}).get(DEFAULT_CLASS) == "true"]
     return str(max(marked, key=lambda one: one["creationTimestamp"])["name"]) if marked else ""
 
 
 def proposed_class(site: Site, cloud: Cloud) -> Data:
-    """Values for a cluster whose default class gives no volume; none if it does, or if no driver of the vendor runs."""
+    """Propose StorageClass values if the default class cannot provision volumes. Empty if it can, or if no vendor driver runs."""
     classes, drivers = _classes(site), _drivers(site)
     if classes is None or drivers is None:
         return {}
@@ -51,7 +51,7 @@ def proposed_class(site: Site, cloud: Cloud) -> Data:
 
 
 def has_only_unbound_claims(site: Site) -> bool:
-    """Whether its claims wait for their first volume. No data is lost with them."""
+    """Whether all of the cluster's claims are still unbound, so that deleting them loses no data."""
     claims = site.items(f"{CORE}/persistentvolumeclaims?{OURS}")
     return bool(claims) and not any(one["spec"].get("volumeName") for one in claims)
 
@@ -111,7 +111,7 @@ def _resizing_obstacles(site: Site, part: str) -> Iterator[str]:
 
 
 def growing_volumes(site: Site) -> dict[str, str]:
-    """By part, the size that the values give a bound claim which is smaller so far."""
+    """Return the desired size for each component whose bound claim is too small."""
     sizes = {
         part: site.chart_values[part]["storage"] for part in ("controller", "etcd") if part in site.parts
     }
@@ -131,7 +131,7 @@ def enlarge_volumes(site: Site) -> None:
 
 
 def release_stateful_sets(site: Site, timeout_s: float) -> None:
-    """Kubernetes refuses a new size in a StatefulSet. So those are deleted without their pods, which Helm's new ones adopt."""
+    """Delete StatefulSets whose claims change, as Kubernetes refuses that update. Helm's new ones adopt the orphaned pods."""
     parts = changed_claims(site)
     for part in parts:
         site.delete(f"{APPS}/statefulsets/failover-{part}?propagationPolicy=Orphan")

@@ -1,4 +1,4 @@
-"""Finds the clusters that get a release, chooses their parts, and refuses what cannot work. It changes nothing."""
+"""Decides which clusters get which components of failover, and rejects layouts that cannot work. Changes nothing."""
 
 import shlex
 from collections.abc import Iterator, Sequence
@@ -82,7 +82,7 @@ def survey(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> 
 
 
 def _remedy(place: Place, policy: Policy, context: str) -> str:
-    """For a context that cannot be asked. The controllers that are left know whether that is an incident."""
+    """Return advice for an unreachable context. Asks the remaining controllers whether there is an outage."""
     names = (str(one.name) for one in policy.fleet.clusters)
     cluster, status = next((one for one in names if context_of(place, one) == context), ""), None
     with suppress(Stop):
@@ -155,7 +155,7 @@ def controller_clusters(policy: Policy) -> list[str]:
 
 
 def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
-    """The policy names controllers too. One whose cluster is seen to have neither release nor volume is gone."""
+    """Find the installed controllers, including those in the policy, unless their cluster has neither release nor volume."""
     named = {one.name: one for one in layout.sites}
     for site in sorted(layout.sites, key=lambda one: len(one.installed.get("controllers", ()))):
         if site.installed.get("controller", {}).get("enabled") and not site.installed.get("servicesOnly"):
@@ -176,7 +176,10 @@ def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installi
 
 
 def _leave_lost_ones(layout: Layout, place: Place, wanted: Installing) -> None:
-    """A restore needs no quorum. But a controller that is seen to have its store must be named, or there would be two stores."""
+    """Leave unreachable controllers out of a restore, which needs no quorum.
+
+    The user must name every reachable controller that still has its store, or there would be two stores.
+    """
     for name in sorted(layout.earlier.keys() - {one.name for one in layout.sites}):
         try:
             with closing(Site.open(wanted.kubeconfig, context_of(place, name))) as other:
@@ -188,7 +191,7 @@ def _leave_lost_ones(layout: Layout, place: Place, wanted: Installing) -> None:
 
 
 def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[str]) -> None:
-    """Those that are installed stay. Then witnesses, and the first of each region, until there are three."""
+    """Choose up to three controller clusters in different regions: installed ones first, then witnesses, then the rest."""
     named, earlier = {one.name: one for one in layout.sites}, layout.earlier
     if left := sorted(set(earlier) - set(named) - {wanted.replace}):
         raise Stop(
@@ -233,7 +236,7 @@ def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[
 
 
 def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
-    """One for each region that has neither a controller nor a vantage of somebody else's."""
+    """Add a vantage in each region that has neither a controller nor a separately installed vantage."""
     fleet, named = policy.fleet, {one.name: one for one in layout.sites}
     clusters, known = {str(one.name) for one in fleet.clusters}, {str(one.name) for one in fleet.vantages}
     covered = {one.region for one in layout.controllers}
@@ -253,7 +256,7 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
 
 
 def obstacles(sites: Sequence[Site], *, by_helm: bool, restores: bool) -> Iterator[str]:
-    """Missing rights and StorageClasses, and values that another tool has yet to apply."""
+    """Yield missing permissions and StorageClasses, and values that another tool has yet to apply."""
     for site in sites:
         if not by_helm and site.installed != site.values:
             yield f"{site.name} does not have these values yet: the same command with `--print DIR` writes them. Apply them, then run it again without `--print`."

@@ -1,4 +1,7 @@
-"""The chart's values for each cluster: those proposed for its cloud, the person's own over them, and ours over both."""
+"""Computes each cluster's Helm values.
+
+The user's values override those proposed for the cloud. The values that `install` decides override both.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -26,7 +29,7 @@ HOST = re.compile(r"[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|[0-9a-fA-F]*:[0-9a-f
 
 
 def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Mapping[Site, Data]) -> None:
-    """Sets those of each site. Raises Stop for values that the chart refuses."""
+    """Set each cluster's values. Raises Stop for values that the chart refuses."""
     files, hosts = (
         by_site(layout.sites, wanted.values, "--values"),
         by_site(layout.controllers, wanted.addresses, "--address"),
@@ -82,7 +85,7 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
 
 
 def _base(site: Site, own: Data, *, files_given: bool, host: str) -> Data:
-    """Files replace the earlier values, but for the address, the state of the member, and what `install` has found out."""
+    """Return the user's values. New files replace earlier values, except the address, etcd state and detected settings."""
     before, service = site.installed, site.installed.get("service", {})
     values = dict(before)
     if files_given:
@@ -105,7 +108,7 @@ def _base(site: Site, own: Data, *, files_given: bool, host: str) -> Data:
 
 
 def with_proposals(site: Site) -> Data:
-    """Only a new Service and new volumes get proposals. Earlier ones stay in force, under the person's values."""
+    """Add cloud defaults for a new Service or new volumes. Earlier proposals stay, and the user's values override them."""
     values, proposed = site.values, dict(site.values.get("proposed", {}))
     service = site.chart_values["service"]
     new_service = site.controller and not site.get(f"{CORE}/services/failover")

@@ -1,4 +1,4 @@
-"""Waits until something holds, and says meanwhile what it waits for."""
+"""Polls until an installation step is complete, and tells the user what is still missing."""
 
 import time
 from collections.abc import Callable, Iterable
@@ -14,7 +14,7 @@ TELL_AFTER_S, EVERY_S = 10.0, 0.5
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """One thing that does not hold yet. `details` returns further lines, such as a pod's events. Only a timeout calls it."""
+    """An unmet condition. `details` is called only after a timeout, and returns more lines, such as a pod's events."""
 
     sentence: str
     details: Callable[[], Iterable[str]] = tuple
@@ -29,7 +29,7 @@ def tell_once(sentence: str) -> None:
 def until(
     lacking: Callable[[], Iterable[str | Wait]], timeout_s: float, *, tell_after_s: float = TELL_AFTER_S
 ) -> None:
-    """`lacking` returns a sentence for each thing that does not hold yet. After the timeout, raises Stop with them."""
+    """Poll `lacking` until it reports no unmet condition. Raises Stop with its messages after the timeout."""
     began = time.monotonic()
     while True:
         try:

@@ -99,7 +99,7 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
 def _routes_to(
     workloads: Collection[Running], routes: Sequence[IngressRoute]
 ) -> dict[RouteRequest, IngressRoute]:
-    """The routes that end at pods of these workloads. Of two for the same request, one with an address wins."""
+    """Return the routes to these workloads' pods. If two routes match a request, prefer one with an address."""
     return {
         route.request: route
         for route in sorted(routes, key=lambda route: bool(route.addresses))

@@ -18,7 +18,7 @@ from failover.model.text import some
 from failover.policy.path_lists import files_of
 
 ANSWER_MAX_S = 20.0
-"""A credential plugin may take 15 s of it."""
+"""The timeout for reading a cluster's identity, including up to 15 s for a credential plugin."""
 
 
 async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Takes a cluster out of the fleet. Nothing that runs there stops, unless a person says so."""
+"""`failover unjoin`: removes a cluster from the fleet. Its workloads keep running unless the user passes `--cascade`."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""Reads from the store which objects clusters hold or are owed, so that `join` keeps the rights that these need."""
+"""Reads each cluster's deployed and pending objects from the store, so that `join` keeps the permissions that they need."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -28,7 +28,7 @@ class DeployedObjects:
     ledger: ObjectLedger = field(default_factory=ObjectLedger)
 
     def in_force(self, cluster: ClusterName, files: LoadResult) -> list[Manifests]:
-        """The versions that an incident would create in a cluster, also in one that the policy has got since their deploy."""
+        """Return the manifests that a failover would apply to a cluster, even if it joined after their deploy."""
         found, wanted = [], files.manifests
         live = {one.name for one in files.policy.applications} - self.deleted
         for name, last in self.deployed.items():
@@ -47,7 +47,7 @@ class DeployedObjects:
         return [_as_manifests(last, cluster, last.previous.clusters.get(cluster, ()))]
 
     def held(self, cluster: ClusterName) -> list[Manifests]:
-        """The objects that are ours in a cluster until they are deleted. One whose contents are no longer known has no body."""
+        """Return the objects that failover still manages in a cluster. An object with unknown contents has no body."""
         objects: dict[ApplicationName, list[Manifest]] = defaultdict(list)
         for row in self.ledger.rows(cluster):
             last = self.deployed.get(row.application)
@@ -60,7 +60,7 @@ class DeployedObjects:
 
 
 def read_deployed(place: Place, applications: Iterable[ApplicationName]) -> DeployedObjects:
-    """All objects of ours, and the deploys of their applications and of these. Raises Stop for a store that cannot be read."""
+    """Read all managed objects, and the deploys of their owners and of `applications`. Raises Stop for an unreadable store."""
     if place.remote is None and not has_store(place.state):
         return DeployedObjects()
     try:

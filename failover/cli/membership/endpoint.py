@@ -1,4 +1,4 @@
-"""Finds the endpoint of a joining cluster, from the command's options and from the cluster itself."""
+"""Finds the endpoint (`way_in`) at which clients reach a joining cluster, from the options and the cluster's Services."""
 
 import re
 from contextlib import suppress
@@ -18,7 +18,7 @@ NETWORK_BITS = {4: 16, 6: 48}
 
 
 async def way_in_of(cluster: OwnedCluster, endpoint: str) -> WayIn | None:
-    """How clients reach the cluster: by a Service there (`service/NAMESPACE/NAME`), or as a person says it."""
+    """Resolve `--endpoint`, which is `service/NAMESPACE/NAME`, an address or a host name."""
     if not endpoint:
         return None
     if not endpoint.startswith("service/"):
@@ -51,7 +51,7 @@ def _host_and_port(text: str) -> tuple[str, int]:
 
 
 async def with_resolved_name(found: WayIn) -> tuple[WayIn, str]:
-    """With the addresses that its host name has now, unless it has fixed ones; and why the name has none."""
+    """Resolve the endpoint's host name, unless it has fixed addresses. Also returns the resolver's error, if any."""
     if found.ipv4 or found.ipv6:
         return found, ""
     answer = await NameCache().resolve(found.hostname, RESOLVE_WITHIN_S)
@@ -59,8 +59,9 @@ async def with_resolved_name(found: WayIn) -> tuple[WayIn, str]:
 
 
 async def responder_of(cluster: OwnedCluster) -> WayIn:
-    """Start something small there that always answers, and return its address. Raises MissingRight unless an administrator has
-    started it.
+    """Start the responder pods, which answer probes, and return their endpoint.
+
+    Raises MissingRight if the user may not start them and no administrator has done so.
     """
     try:
         await cluster.start_responder()
@@ -73,7 +74,7 @@ async def responder_of(cluster: OwnedCluster) -> WayIn:
 
 
 async def _given(cluster: OwnedCluster, namespace: str, service: str) -> WayIn:
-    """The way in that the cluster gives a Service. Raises NotFound without that Service."""
+    """Return a Service's external endpoint. Raises NotFound if the Service does not exist."""
     found = await cluster.way_in(namespace, service)
     if found is None:
         raise LocalFault(
@@ -84,9 +85,9 @@ async def _given(cluster: OwnedCluster, namespace: str, service: str) -> WayIn:
 
 
 def private_ranges(*found: WayIn | None) -> list[str]:
-    """The private ranges in which these lie. Probes go there only if a policy allows it.
+    """Return the private address ranges of these endpoints, which the policy must allow probes to reach.
 
-    An internal load balancer that has a name changes its addresses within its network, so the whole network counts.
+    An internal load balancer with a host name changes addresses within its network, so the whole network counts.
     """
     ranges = []
     for one in filter(None, found):

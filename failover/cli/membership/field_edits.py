@@ -38,7 +38,7 @@ def _fields(node: Any) -> dict[str, Any]:
 
 
 def with_field(text: str, mapping: Any, key: str, value: Any) -> str:
-    """The text with one field of a mapping set. Comments inside that field go."""
+    """Return the text with one field of a mapping set. Comments inside that field are dropped."""
     found = next(((one, old) for one, old in mapping.value if one.value == key), None)
     first = mapping.value[0][0].start_mark
     start, end, indent = first.index, first.index, ("\r\n" if "\r\n" in text else "\n") + " " * first.column

@@ -17,7 +17,7 @@ ASSUMED = "assumedFree"
 
 
 def kubeconfigs(place: Place) -> Path:
-    """The folder of the members' credentials."""
+    """Return the folder with the controller's kubeconfig for each cluster."""
     return place.state.resolve() / "kubeconfigs"
 
 
@@ -29,9 +29,9 @@ def noted_in(kubeconfig: Path) -> dict[str, str]:
 
 
 def document_text(before: str, document: Mapping[str, Any], growth: Growth | None) -> str:
-    """The text of a cluster's document, with `assumedFree` where the cluster grows and the field is not set.
+    """Render a Cluster document, adding `assumedFree` if the cluster autoscales and the field is not set.
 
-    A text that says the same already keeps its comments.
+    Existing text with the same content keeps its comments.
     """
     spec = dict(document["spec"])
     text = (
@@ -73,6 +73,6 @@ def write_whole(file: Path, text: str, mode: int = 0o644) -> None:
 
 
 def write_private(file: Path, text: str) -> None:
-    """The same for a file with credentials."""
+    """Write a file with credentials atomically, with mode 0600."""
     file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     write_whole(file, text, 0o600)
