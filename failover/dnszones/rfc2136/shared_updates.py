@@ -58,7 +58,9 @@ class SharedUpdates:
         return result
 
     async def _send_all(self, updates: Sequence[PermittedUpdate]) -> list[_UpdateResult]:
-        """A refused message is halved until the faulty update is alone. One that may have been applied is never sent again."""
+        """Sends the updates together, and bisects a refused message to isolate the faulty update. Never resends a message that may
+        have been applied.
+        """
         names = [name for message, _ in updates for name in _names(message)]
         # Two updates of one name would both pass a prerequisite that only the first may pass.
         if len(updates) == 1 or len(set(names) - self._suspects) == len(names):

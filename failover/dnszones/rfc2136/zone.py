@@ -171,7 +171,7 @@ class RFC2136Zone(ZoneAdapter):
         return await self._verifications.submit(record_sets)
 
     async def _verify_all(self, changes: Sequence[Sequence[RecordSet]]) -> list[tuple[ServerAnswer, ...]]:
-        """Changes share one answer, unless a server that is up to date gets some of their records wrong."""
+        """Verifies several changes in one pass. Checks each separately only if an up-to-date server has wrong records."""
         serial = self._serial
         answers = await self._verify([record_set for change in changes for record_set in change])
         if len(changes) == 1 or all(
@@ -210,7 +210,7 @@ class RFC2136Zone(ZoneAdapter):
         )
 
     async def quotas(self) -> tuple[Quota, ...]:
-        """None: name servers count nothing."""
+        """Empty, because name servers have no quotas."""
         return ()
 
     def forget(self) -> None:
@@ -275,7 +275,7 @@ class RFC2136Zone(ZoneAdapter):
         return read_found(answer, name, kind, self._apex, target=self._target)
 
     async def _look_up(self, questions: Sequence[Question]) -> list[Found | TargetError]:
-        """The records of these names themselves: none where only a wildcard answers. An error stands for itself."""
+        """Each DNS name's own records, ignoring wildcard answers. A failed query returns its error in the list."""
         results = await asyncio.gather(*(self._ask(*item) for item in questions), return_exceptions=True)
         looks: list[Found | TargetError] = []
         for result in results:
@@ -289,7 +289,7 @@ class RFC2136Zone(ZoneAdapter):
         )
 
     async def _ask_all(self, questions: Sequence[Question]) -> list[Found]:
-        """The same, complete or an error: never a partial state."""
+        """Like `_look_up`, but raises the first error instead of returning a partial result."""
         found = []
         for look in await self._look_up(questions):
             if isinstance(look, TargetError):

@@ -1,4 +1,4 @@
-"""Translates botocore's errors into ours, each with a sentence that says what to do."""
+"""Translates botocore's errors into TargetError, each with a message that says what to do."""
 
 from typing import Any
 
@@ -64,7 +64,7 @@ def known_errors() -> tuple[type[Exception], ...]:
 
 
 def translate(error: Exception, *, where: str, target: str, sent_changes: bool) -> TargetError:
-    """Our error for one of botocore's. `sent_changes`: the call could have changed something."""
+    """The TargetError for a botocore error. `sent_changes`: the call could have changed something."""
     if isinstance(error, StsFailed):
         return error.kind(f"{where}: {error}", target=target)
     if isinstance(error, FileNotFoundError | PermissionError) and error.filename:

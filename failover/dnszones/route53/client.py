@@ -1,4 +1,6 @@
-"""Opens boto3's client for one hosted zone: whose credentials, which partition of AWS, and the last check of a change."""
+"""Creates the boto3 client for a hosted zone. Selects the credentials and AWS partition, and checks the permit just before each
+change is sent.
+"""
 
 import codecs
 from collections.abc import Callable
@@ -76,7 +78,7 @@ def _api_descriptions() -> Any:
 
 
 def _region(session: Any) -> str:
-    """The configured region if it lies in another partition, such as China; there, other endpoints and keys hold."""
+    """The signing region: `HOME`, or the configured region in a partition with its own endpoints and keys, such as China."""
     from botocore.exceptions import UnknownRegionError
 
     region = session.get_config_variable("region")

@@ -1,8 +1,9 @@
-"""Route 53 health checks: those beside weighted records (`prepare: true`), and the one that switches members off.
+"""Lists and creates Route 53 health checks: those attached to weighted records (`prepare: true`), and the always-failing check
+that disables a routing record.
 
-Route 53's API runs in one region; its health checkers and name servers do not depend on it. They stop answering with an
-endpoint that fails its check, by Route 53's own judgement instead of our quorum. This works while the API is down, when
-no fenced change is possible.
+Route 53's API runs in one region, but its health checkers and name servers are independent of that region. They withdraw a
+failing endpoint on their own judgement, without failover's quorum. This still works while the API is down and no fenced change
+is possible.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -39,7 +40,7 @@ class CheckedEndpoint:
 
 
 OFF = "always-fails"
-"""Stands for that check where the others have their address."""
+"""The placeholder address of the always-failing check."""
 ALWAYS_FAILS = CheckedEndpoint(
     value=OFF,
     reference=f"{PREFIX}:always-fails",
@@ -53,7 +54,7 @@ ALWAYS_FAILS = CheckedEndpoint(
 )
 """A disabled check sends nothing and counts as healthy; inverted, it always fails. All zones of an account share it."""
 WITHOUT_HOST = {"Type": "CALCULATED", "HealthThreshold": 0, "Disabled": True, "Inverted": True}
-"""Its configuration if Route 53 refuses that host, which AWS neither promises nor rules out."""
+"""An alternative always-failing check, in case Route 53 rejects the `.invalid` host. AWS does not document whether it will."""
 
 
 def endpoints_of(zone: str, clusters: Sequence[ClusterEntry]) -> tuple[CheckedEndpoint, ...]:

@@ -1,4 +1,4 @@
-"""Reads and writes Route 53's resource record sets: names, routing policies, and the identifiers of our weighted records."""
+"""Converts Route 53's resource record sets to and from failover's: DNS names, routing policies and set identifiers."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""The latency records of a selftest: the only ones that failover ever creates."""
+"""Builds the temporary latency records of a selftest. failover creates no other latency records."""
 
 from typing import Any
 

@@ -1,7 +1,7 @@
-"""Keeps in the store which health checks switch members off.
+"""Saves in the store the ids of the Route 53 health checks that disable routing records.
 
-While us-east-1 is down, Route 53's accelerated recovery takes changes of records, but lists no health checks. A controller that
-starts in that time finds them here.
+While us-east-1 is down, Route 53's accelerated recovery accepts record changes but cannot list health checks. A controller that
+starts during such an outage uses the saved ids.
 """
 
 import json
@@ -16,7 +16,7 @@ from failover.model.zones import Zone
 
 
 class StoredChecks:
-    """Without a `store`, as in commands that only look, it keeps nothing."""
+    """One zone's saved health check ids. Saves nothing without a `store`, as in read-only commands."""
 
     def __init__(self, entry: Zone) -> None:
         self.store: Store | None = None
@@ -24,7 +24,7 @@ class StoredChecks:
         self._kept = ""
 
     async def keep(self, listed: HealthCheckIds) -> None:
-        """A failure is tried again with the next reading."""
+        """Saves the ids if they changed. A failed save is retried at the next read."""
         text = json.dumps(
             {"off": listed.off, "failing": sorted(listed.failing), "controls": sorted(listed.controls)}
         )
@@ -37,7 +37,7 @@ class StoredChecks:
             self._kept = text
 
     async def recall(self, unknown: HealthCheckIds) -> HealthCheckIds:
-        """`unknown`: says why the checks were never listed. It gains what the store has."""
+        """Adds the saved ids to `unknown`, which says why the checks could not be listed."""
         with suppress(StoreError, ValueError, KeyError, TypeError):
             if self.store is not None and (found := await self.store.get(self._key)):
                 kept = json.loads(found[1])

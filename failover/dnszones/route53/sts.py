@@ -1,6 +1,6 @@
-"""Gets the credentials of a role from STS in the configured region, and tells its failures from those of Route 53.
+"""Gets a role's credentials from STS in the configured region, and distinguishes STS failures from Route 53 failures.
 
-botocore asks STS while it signs a request to Route 53, so nothing has been sent there when STS fails.
+botocore calls STS while signing a request, so nothing has been sent to Route 53 when STS fails.
 """
 
 import os
@@ -29,7 +29,7 @@ REMEDY = "check `role_arn` and its source credentials"
 
 
 class StsFailed(Exception):
-    """STS gave no credentials. `kind`: our error for it."""
+    """STS gave no credentials. `kind`: the TargetError class to raise."""
 
     def __init__(self, sentence: str, kind: type[TargetError]) -> None:
         self.kind = kind

@@ -188,7 +188,7 @@ class Route53Zone(ProviderZone):
         )
 
     async def _read_checks_of(self, records: Sequence[RoutingRecord], *, urgent: bool) -> None:
-        """Lists them again soon while one is missing: `dns prepare` or the owner may have just created it."""
+        """Refreshes the health checks, sooner if a check is missing: `dns prepare` or the record's owner may have just created it."""
         by_check = any(one.routing in BY_CHECK for one in records)
         if not by_check and not any(one.check for one in records):
             return
@@ -330,7 +330,7 @@ class Route53Zone(ProviderZone):
         return self.with_values({"Name": name, "Type": "TXT", "TTL": ttl}, values)
 
     def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
-        """Records that are not among `records` are no part of the change."""
+        """Replaces only the routing records that are in `records`."""
         pairs = [
             (item, records[one.key])
             for item, one in zip(held.raw, held.routed, strict=True)

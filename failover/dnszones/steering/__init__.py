@@ -1,1 +1,3 @@
-"""Steered names, whatever their provider: finds the members among routing records, and says how each record is switched."""
+"""Provider-independent logic for DNS names with `steer`: matches routing records to clusters, and works out how to disable and
+restore each record.
+"""

@@ -1,4 +1,8 @@
-"""Makes one record set of a steered name's routing records: finds each cluster's member, or says why it cannot be steered."""
+"""Combines a steered DNS name's routing records into one `RecordSet`, or says why the name cannot be steered.
+
+A "member" is the routing record of one cluster. `resting` is the baseline that the record's owner set, and the "memory" is the
+TXT record that saves this baseline.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,10 +18,10 @@ from failover.model.text import some
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Steering:
-    """What the policy says of a steered name.
+    """The policy's settings for a steered DNS name.
 
-    `endpoints`: the clusters of the whole fleet, by `endpoint_key`. `clusters`: those that need a member. `identifiers`: the
-    cluster of each set identifier that `steer` names.
+    `endpoints`: all clusters of the fleet, by `endpoint_key`. `clusters`: those that need a routing record. `identifiers`: the
+    cluster of each set identifier under `steer`.
     """
 
     zone: str
@@ -52,7 +56,7 @@ def steerings_of(policy: Policy, zone: str) -> dict[str, Steering]:
 
 
 class _Reading(NamedTuple):
-    """One record: as its owner wrote it, its present weight, and whether the zone's memory has it and is outdated."""
+    """One record's baseline and current weight, and whether a saved baseline exists and is outdated."""
 
     resting: MemberRecord
     weight: Weight
@@ -68,9 +72,10 @@ def steered_set(
     checks: HealthCheckIds,
     obstacle: str = "",
 ) -> RecordSet:
-    """The record set of a name that has records. `remembered`: the values of its TXT record; `obstacle`: found around it.
+    """The record set of a steered DNS name. `remembered`: its baseline TXT values. `obstacle`: a problem found elsewhere in the
+    zone.
 
-    One that cannot be steered has its members all the same, so that it is known where its clients go.
+    A name that cannot be steered still lists its routing records, to show where clients go.
     """
     try:
         memory = parse_memory(remembered)
@@ -136,7 +141,7 @@ def clusters_by_identifier(
 
 
 def _foreign_value(record: RoutingRecord) -> str:
-    """Never the name of a cluster: it has brackets."""
+    """A label for a record that leads to no cluster. The brackets keep it distinct from cluster names."""
     target = ", ".join(record.targets)
     return (
         f"[{target}]"
@@ -206,7 +211,7 @@ def _of_members(
     owners: Mapping[str, tuple[str, ...]],
     steering: Steering,
 ) -> Iterator[str]:
-    """Members that do not match the clusters one to one."""
+    """Messages about routing records that do not match the clusters one to one."""
     for record in records:
         there = {one for target in record.targets for one in steering.endpoints.get(endpoint_key(target), ())}
         if there and there.isdisjoint(named := owners[record.identifier]):
