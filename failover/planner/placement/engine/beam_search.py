@@ -1,13 +1,13 @@
-"""Repacks a few sites at a time when replicas have no place although the linear program says that there is room.
+"""Repacks a few sites (clusters) at a time when replicas stay unplaced although the linear program finds enough capacity.
 
-Where sites hold few replicas, much room is lost because no whole replica fills it, and single moves do not help. So a
-few neighbouring sites give back what this plan placed there and are packed again one by one: near the program's
-fractions, and as full as a beam search can make them. The better plan, tier by tier, is kept; so is an equal one,
-because the next sites may gain from the new mix.
+Small sites waste capacity that no whole replica fills, and single moves do not help. So this plan's new replicas are removed
+from a few neighbouring sites, which are then packed again one by one: close to the program's fractions, and as full as a beam
+search can make them. The result is kept if it is better, tier by tier, or equal, because the next sites may gain from the new
+mix.
 
-Running replicas stay, and so do minimums, standby, `whole` demands and those with a strict spread. Groups, weights
-and soft spreads guide the program. Sites are drawn from a fixed sequence, and the work is counted in programs, not in
-seconds: the same problem has the same answer.
+Running replicas, minimums, standby replicas, `whole` demands and demands with a strict spread never move. Groups, weights and
+soft spreads guide the program. The result is deterministic: sites are drawn from a fixed sequence, and work is counted in
+programs, not seconds.
 
 Source: Shaw, "Using constraint programming and local search methods to solve vehicle routing problems" (1998).
 """
@@ -29,7 +29,7 @@ WORK = 100_000_000
 """Limit on multiplications in the programs' dense systems, plus `WORK_EACH` for each program: one or two seconds."""
 WORK_EACH = 300_000
 WORTHWHILE = 0.01
-"""The search starts only if the program places this share of all replicas more. Most small fleets are closer."""
+"""The search starts only if the linear program places more replicas, by this share of all replicas. Most small fleets gain less."""
 SITES = (3, 13)
 """Sites repacked at once: from the first number to below the second."""
 NEARNESS = 0.3
@@ -38,7 +38,7 @@ BEAM = 32
 DEVIATIONS = (0.02, 0.15)
 """Cost of one replica more or less than the program's fraction, as a share of its price."""
 LACKING = 1.5
-"""Room that later demands will lack counts this much more than room left over."""
+"""The penalty for capacity that later demands will lack, relative to capacity left over."""
 ATTEMPTS = 30
 EDGE = 1e-9
 ORDERS = 4
@@ -92,7 +92,7 @@ class Repack:
         return missing < begun
 
     def _may_gain(self) -> bool:
-        """The program finds room for noticeably more replicas if everything movable may move."""
+        """Whether the linear program places noticeably more replicas when all movable replicas may move."""
         state = self.state
         if not ((state.missing > 0) & self.movable).any():
             return False
@@ -194,7 +194,7 @@ class _Mix:
 
 
 def _fill(mix: _Mix) -> Ints:
-    """[n]: whole replicas near `parts` that waste the least of what is dear. A beam search, the largest replicas first."""
+    """[n]: whole replica counts near `parts` that waste the least scarce capacity. Uses a beam search, largest replicas first."""
     order = np.argsort(-mix.asked.max(axis=1), kind="stable")
     parts = (mix.parts[:, None] * mix.asked)[order]
     to_come = np.concatenate((np.cumsum(parts[::-1], axis=0)[::-1][1:], np.zeros((1, parts.shape[1]))))

@@ -1,9 +1,8 @@
-"""Lowers the cost of demands with strategy `cost`: moves their new replicas to cheaper sites, or exchanges two of
-them.
+"""Lowers the cost of demands with strategy `cost`, by moving their new replicas to cheaper sites or swapping two replicas.
 
-A move needs room; an exchange only the difference in size, and pays if one demand saves more than the other loses.
-Minimums stay, and so does the number of replicas in each ordered group, warm standby included. No spread gets worse:
-no domain exceeds its limit, and none is emptied.
+A move needs free capacity for the replica. A swap needs only the difference in size, and pays off if one demand saves more than
+the other loses. Minimums and the replica count of each placement group, including warm standby replicas, stay unchanged. No
+spread gets worse: no domain exceeds its limit or is emptied.
 """
 
 import numpy as np
@@ -106,7 +105,7 @@ class Keeps:
         return result
 
     def allows(self, source: int, target: int) -> bool:
-        """One replica may go there."""
+        """Whether one replica may move from row `source` to row `target`."""
         prepared = self._state.prepared
         if prepared.group[source] != prepared.group[target]:
             return False
@@ -141,7 +140,7 @@ def _bounds(state: EngineState, table: SpreadTable, position: int) -> Ints:
 def _move_down(
     state: EngineState, keeps: Keeps, rows: Ints, offset: Ints, table: Floats, *, crosses: bool
 ) -> int:
-    """Move the dearest movable replicas of every part to its cheapest site with room, all parts at once.
+    """Moves each part's most expensive movable replicas to its cheapest site with free capacity, all parts at once.
 
     `crosses`: a move may change the spread domain.
     """
@@ -234,7 +233,7 @@ def _partner(
     costs: list[float],
     asking: tuple[int, int, int, int],
 ) -> tuple[int, int] | None:
-    """The replica at the wanted site that loses least by coming here: its row there, and its row here."""
+    """Finds the cheapest replica to swap with. Returns that replica's rows at the wanted site and at the asking site, or None."""
     prepared = state.prepared
     demand, site, row, other = asking
     wanted = int(prepared.site[other])

@@ -1,7 +1,7 @@
-"""Finds the best placement for tiny problems, one or two sites with few replicas, by dynamic programming.
+"""Finds the optimal placement for tiny problems (one or two sites, few replicas) by dynamic programming.
 
-A state is the free room left at both sites; among equal states the one with the most replicas wins. After each tier
-only states with the most replicas of that tier go on, so higher tiers always come first.
+A state is the free capacity left at both sites. Among equal states, the placement with the most replicas wins. After each tier,
+only the states with the most replicas of that tier are kept, so higher tiers always come first.
 """
 
 from itertools import groupby, product
@@ -20,7 +20,7 @@ RowCounts = tuple[tuple[int, int], ...]
 
 
 def may_apply(state: EngineState) -> bool:
-    """Only capacity, allowed sites and maximums limit the placement."""
+    """Whether the exact search applies: there are few sites, and only capacity, allowed sites and maximums limit the placement."""
     prepared = state.prepared
     return bool(
         0 < state.takes.sum() <= SITES_MAX

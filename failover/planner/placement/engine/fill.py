@@ -1,10 +1,11 @@
-"""Places the missing replicas of many demands at once, by weight, in vectorised rounds.
+"""Places the missing replicas of many demands (workloads) at once, by weight, in vectorised rounds.
 
-In each round every demand asks for replicas at its open rows, sites accept what fits, and the rest asks again
-elsewhere. A demand's replicas are shared by weight; rows that are below their share come first. Shares are rounded by
-systematic sampling: cumulative sums with a start taken from a hash of the key. So every row gets its exact share on
-average, even with few replicas over many sites, where largest remainders would give everything to the heaviest
-weights.
+A row is a pair of demand and site (cluster). In each round, every demand asks for replicas at its open rows, the sites accept
+what fits, and the rest is requested elsewhere in the next round. Rows below their weighted share come first.
+
+Shares are rounded by systematic sampling: cumulative sums, offset by a hash of the demand's key. Every row thus gets its exact
+share on average, even with few replicas over many sites, where rounding by largest remainder would give everything to the
+heaviest weights.
 """
 
 from dataclasses import dataclass
@@ -24,12 +25,12 @@ COST = STRATEGIES.index(EngineStrategy.COST)
 
 @dataclass(slots=True, kw_only=True)
 class Ask:
-    """Replicas to place in one call of `fill`.
+    """The replicas to place in one call of `fill`.
 
-    `demands` [n], in order. `quota` [n]: replicas of each. `rows` [m]: their rows, delimited by `offset` [n + 1].
-    `cap` [m]: most that each row may still take. `weight` [m]. `limits`: further limits (spread). `order` [n]: sort
-    key if room is short; None: by hash. `single` [n]: all replicas go to one row, drawn by weight; or, if `best` [n],
-    to the row with the highest weight.
+    `demands` [n], in order. `quota` [n]: replicas of each. `rows` [m]: their rows, delimited by `offset` [n + 1]. `cap` [m]:
+    the most that each row may still take. `weight` [m]. `limits`: spread limits. `order` [n]: sort key if capacity is short;
+    None sorts by hash. `single` [n]: all replicas go to one row, drawn by weight or, if `best` [n], the row with the highest
+    weight.
     """
 
     demands: Ints

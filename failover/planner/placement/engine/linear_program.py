@@ -26,8 +26,9 @@ DENSE_MAX = 25_000_000
 """Limit on demands times the square of (sites times resources), the multiplications of one step."""
 STEPS_MAX = 60
 WORTH_PER_TIER = 30.0
-"""A replica is worth this many of the next tier. Higher tiers are placed first in any case; this decides how much room
-they leave to lower ones."""
+"""One replica is worth this many of the next tier. Higher tiers are always placed first; this decides how much capacity they leave
+to lower tiers.
+"""
 WORTH_OF_SPREAD = 0.05
 """Cost of a replica above a soft spread limit, in replicas of the lowest tier."""
 WEIGHT_LEAST = 1e-3
@@ -245,7 +246,7 @@ class _Path:
         self.dual = np.concatenate((slack, demand, capacity, bounds))
 
     def multipliers(self) -> tuple[Floats, Floats]:
-        """(of the demands, of the capacities)."""
+        """Returns the dual multipliers of the demand constraints and of the capacity constraints."""
         _, demands, capacity, _ = self._parts
         return self.dual[demands], self.dual[capacity]
 

@@ -1,9 +1,9 @@
 """Places one tier by rounding the linear program's fractions to whole replicas, largest replicas first.
 
-A site's *budget* is its free room, less what the program gives there to demands that are still to come. Each demand
-returns its own part to the budgets and takes whole replicas, rounded up where that exceeds a budget least. So each
-demand corrects the error of the one before, and a site is off by about one replica. Replicas that fit no budget wait
-for the next solution of the program.
+A site's "budget" is its free capacity, less what the program assigns there to demands not yet rounded. Each demand returns its
+fractions to the budgets and takes whole replicas, rounding up where that exceeds a budget least. Each demand thus corrects the
+previous rounding error, and a site is off by about one replica. Replicas that fit no budget wait for the program's next
+solution.
 """
 
 import numpy as np
@@ -28,7 +28,7 @@ Domains = list[tuple[Ints, Ints]]
 
 
 def place_guided(plan: Placing, demands: Ints, size: Floats) -> None:
-    """Place the missing replicas of these demands (of one tier), leaving later tiers the room that the program gives them."""
+    """Places the missing replicas of these demands of one tier, leaving later tiers the capacity that the program assigns them."""
     state, prepared = plan.state, plan.state.prepared
     at_once = prepared.whole | plan.spreads.with_hard | (prepared.strategy == PACK)
     later = np.flatnonzero((prepared.tier >= prepared.tier[demands[0]]) & (state.missing > 0))

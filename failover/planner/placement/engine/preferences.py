@@ -1,4 +1,7 @@
-"""Places one tier in the order of its rules: minimums, spread, standby, then groups by weight; soft limits give way last."""
+"""Places the replicas of one tier, rule by rule: minimums, spread, standby replicas, then placement groups by weight.
+
+Soft spread limits are exceeded only as a last resort.
+"""
 
 from dataclasses import dataclass
 
@@ -16,15 +19,17 @@ PACK = STRATEGIES.index(EngineStrategy.PACK)
 COST = STRATEGIES.index(EngineStrategy.COST)
 LEAST_SHARE = 0.01
 DEAREST = 40.0
-"""The exponent of the cost strategy's weights: a site that is 10 % dearer gets e^-4 of the share."""
+"""The exponent of the cost strategy's weights: a site that costs 10 % more gets e^-4 of the share."""
 DEARNESS_MAX = 1e9
-"""Limit on how many times as dear as the cheapest site a site may count."""
+"""The cap on a site's cost, as a multiple of the cheapest site's cost."""
 
 
 @dataclass(slots=True)
 class Placing:
-    """State that the phases share. `weight` [P]: by strategy, without shadow prices; `priced` [P]: with them. `order`
-    [D]: sort key if room is short; None: by hash.
+    """State shared by the placement phases.
+
+    `weight` [P]: the strategy's weights; `priced` [P]: the same with shadow prices. `order` [D]: sort key if capacity is short;
+    None sorts by hash.
     """
 
     state: EngineState
@@ -72,7 +77,7 @@ def places(state: EngineState, rows: Ints) -> Floats:
 
 
 def _share_of_most(prepared: Prepared, room: Floats, rows: Ints) -> Floats:
-    """Each row's room as a share of the largest of its demand."""
+    """Returns each row's free capacity as a share of the largest among its demand's rows."""
     most = np.ones(len(prepared.strategy))
     np.maximum.at(most, prepared.demand[rows], room)
     share: Floats = room / most[prepared.demand[rows]]
@@ -103,8 +108,8 @@ def row_costs(prepared: Prepared, rows: Ints) -> Floats:
 
 
 def dearness(prepared: Prepared, cost: Floats, rows: Ints) -> Floats:
-    """How much dearer each row is than its demand's cheapest site, as a fraction; 0 at the cheapest. `rows`: whole
-    demands, in order.
+    """Returns each row's extra cost over its demand's cheapest site, for example 0.1 for 10 % more. `rows`: complete demands, in
+    order.
     """
     demand = prepared.demand[rows]
     first = np.flatnonzero(np.concatenate(([True], demand[1:] != demand[:-1])))
@@ -158,8 +163,8 @@ def place_first(plan: Placing, demands: Ints) -> Limits | None:
 
 
 def _place_minimums(plan: Placing, demands: Ints, limits: Limits | None) -> None:
-    """Place minimums as far as there is room; the rest is reported as a shortfall. If there are fewer replicas than
-    minimums, earlier groups come first.
+    """Places minimums as far as capacity allows; the rest is reported as a shortfall. With too few replicas, earlier groups come
+    first.
     """
     prepared = plan.state.prepared
     demands = demands[prepared.with_minimum[demands]]
@@ -178,7 +183,7 @@ def _place_minimums(plan: Placing, demands: Ints, limits: Limits | None) -> None
 
 
 def _place_owed(plan: Placing, demands: Ints, limits: Limits | None, group: int | None) -> None:
-    """Place what the rows of these demands, or of one group of them, lack to their minimums."""
+    """Fills the rows of these demands up to their minimums, optionally in one placement group only."""
     state = plan.state
     prepared = state.prepared
     rows, offset = rows_of_demands(prepared, demands)

@@ -20,9 +20,9 @@ MOMENTUM = 0.5
 """Measured: after 20 rounds 0.1 % of the fleet's load is above capacity; without momentum that takes 100 rounds."""
 STEP_LOG_MAX = 1.5
 FULL = 0.97
-"""A site counts as full at this share of its free room: rounding needs some slack."""
+"""A site counts as full at this share of its free capacity, because rounding needs some slack."""
 GROUP_PRICE = 5.0
-"""Price of a later group: it gets e^-5 of its share until the earlier group is as dear."""
+"""The price of a later placement group, which gets e^-5 of its share until the earlier group is equally expensive."""
 WORTH = 7.0
 EVERY = slice(None)
 WORTH_OF_SIZE = 14.0
@@ -62,9 +62,9 @@ def sizes(prepared: Prepared, demands: Ints | slice = EVERY) -> Floats:
 
 
 def worth_of(prepared: Prepared, demands: Ints) -> Floats:
-    """The price above which a demand stays unplaced: higher tiers pay more and, within a tier, small replicas do.
+    """Returns the price above which each demand stays unplaced. Higher tiers pay more, as do small replicas within a tier.
 
-    A tier that does not fit should place as many replicas as possible, and small ones need the least room each.
+    A tier that does not fit should place as many replicas as possible, and small replicas need the least capacity.
     """
     tier, size = prepared.tier[demands], sizes(prepared, demands)
     rank = np.argsort(np.argsort(size, kind="stable"), kind="stable") / max(1, len(demands) - 1)

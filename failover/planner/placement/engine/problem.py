@@ -13,14 +13,14 @@ from enum import StrEnum
 from failover.model.policy import OnShortage
 
 HEADROOM_DEFAULT = 0.05
-"""Share of a site's free resources that stays unused: nodes fill unevenly, and a replica needs room on one node."""
+"""The share of a site's free resources left unused, because nodes fill unevenly and a replica must fit on one node."""
 
 
 class EngineStrategy(StrEnum):
-    """How a demand spreads over the sites of one group.
+    """How a demand is divided among the sites of one group.
 
-    `balance`: by weight. `most-free`: by weight times the replicas that the site has room for (by requests, or by live use
-    where that is higher). `pack`: the fullest site that holds all, or else those that hold most. `cost`: cheapest first.
+    `balance`: by weight. `most-free`: by weight times the replicas that still fit (by requests, or by live use where that is
+    higher). `pack`: the fullest site that fits all replicas, or else the sites that fit most. `cost`: cheapest first.
     """
 
     BALANCE = "balance"
@@ -94,10 +94,10 @@ class EngineSpread:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rules:
-    """Placement rules of a demand; many demands may share them.
+    """The placement rules of a demand, which many demands may share.
 
-    `standby`: replicas that run in later groups although the first has room. `whole`: all replicas at one site or
-    none (a single writer).
+    `standby`: replicas that run in later groups even though the first group has capacity. `whole`: all replicas run at one site
+    or none run (a single writer).
     """
 
     choices: tuple[Choice, ...]
@@ -130,7 +130,7 @@ class EngineDemand:
     keeps: int = 0
     """Replicas at each site that are never shed."""
     pending: Mapping[str, int] | None = None
-    """Those of `current` that have no node. They free nothing."""
+    """The replicas of `current` that have no node. Shedding these frees no capacity."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -172,9 +172,9 @@ class EngineNote:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EngineShed:
-    """Replicas of a lower tier's demand that give up their place at `site` for the demand `made_room_for`.
+    """Replicas of the lower-tier demand `victim` that are removed at `site` to free capacity for `made_room_for`.
 
-    Those that found another place are in `Solution.placed` of the victim; the others stop until there is room.
+    Replicas that fit elsewhere appear in the victim's `Solution.placed`. The rest stop until capacity is free.
     """
 
     victim: str
