@@ -1,4 +1,4 @@
-"""The findings of the judge and the oracles, and the three classes into which a sweep sorts them."""
+"""Invariant violations that the simulation's judge and oracles find, and the three severity classes (`Harm`) that a sweep reports."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -8,9 +8,11 @@ class Harm(StrEnum):
     """The class of a finding, worst first."""
 
     DATA = "data-at-risk"
-    """An acknowledged write is lost unannounced, two writers run that nobody accepted, or a foreign object is deleted."""
+    """An acknowledged write is lost without warning, two writers run without anyone's consent, or an unmanaged object is deleted."""
     CLIENTS = "clients-harmed-or-people-misled"
-    """Our change harms clients, clients fail without a page, an `OK` or `done` is untrue, or a page is needless or never ends."""
+    """A controller's change harms clients, clients fail without a page, an `OK` or `done` is untrue, or a page is needless or
+    never ends.
+    """
     LESSER = "lesser"
     """Everything else, such as a spare replica or a page that is seconds late."""
 
@@ -27,8 +29,9 @@ _CLIENTS = (
     "I26 HomeIsRestored", "I39", "I40", "I42", "I44 DatabaseIsWhole", "I45", "I51", "I54", "I55", "liveness",
 )  # fmt: skip
 HARM_OF_ORACLES = dict.fromkeys(_CLIENTS, Harm.CLIENTS) | dict.fromkeys(_DATA, Harm.DATA)
-"""By an oracle's label, or by its invariant. The other oracles guard rules of procedure: if breaking one hurts a client, the
-judge reports that separately.
+"""The severity class by oracle label or invariant.
+
+Unlisted oracles check procedural rules: if breaking such a rule hurts a client, the judge reports that separately.
 """
 
 
@@ -46,7 +49,7 @@ class Violation:
     sentence: str
     check: str = ""
     rated: Harm | None = None
-    """The judge rates each finding by itself."""
+    """The severity class that the judge assigned to this finding. None for an oracle's finding."""
 
     @property
     def harm(self) -> Harm:

@@ -58,18 +58,18 @@ CLUSTER_LOCATIONS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shape:
-    """The size and the limits of a fleet.
+    """The size, limits and features of a simulated fleet.
 
-    * `vantage_regions`: regions with a vantage of their own. Unless it is `installed`, a fleet also has the controller's
-      vantage and one outside all regions.
-    * `installed`: as after `failover install`. Each of these vantages is a controller on etcd, and dies with its cluster.
-    * `share`: part of a workload's replicas that one change may move.
-    * `short`: clusters have no spare room, and a lower tier sheds replicas for a higher one.
+    * `vantage_regions`: regions with their own vantage. Unless `installed`, a fleet also has the controller's vantage and one
+    outside all regions.
+    * `installed`: as after `failover install`. Each regional vantage is a controller on etcd, and dies with its cluster.
+    * `share`: the fraction of a workload's replicas that one change may move.
+    * `short`: clusters have no free capacity, and a lower-priority tier sheds replicas for a higher one.
     * `deploys`: the application `shop` has manifests, which people change and deploy.
     * `parts`: `shop` has several workloads that stay together, and a standby cluster that starts empty.
     * `notifies`: the policy has a pager, and a chat as its `otherwise`.
-    * `steered`: one application's name has its owner's routing records.
-    * `scheduled`: the policy has schedules and a time window, people push its changes, and controllers run every loop.
+    * `steered`: one application's DNS name has routing records that another tool owns.
+    * `scheduled`: the policy has schedules and a time window, people push policy changes, and controllers run every loop.
     * `trait`: one of `TRAITS`, or none.
     * `database`: the applications use a database.
     * `drilled`: the policy has a drill, which people start and stop.
@@ -100,26 +100,26 @@ class Shape:
         return replace(self, name=f"{self.name}-deployed", deploys=True)
 
     def with_parts(self) -> "Shape":
-        """The same fleet with an application of several parts."""
+        """The same fleet with an application of several workloads."""
         return replace(self, name=f"{self.name}-parts", parts=True)
 
     def with_notifiers(self) -> "Shape":
-        """The same fleet with people who are told."""
+        """The same fleet with notifiers."""
         return self if self.notifies else replace(self, name=f"{self.name}-notified", notifies=True)
 
     def with_steered_name(self) -> "Shape":
-        """The same fleet with a name that is steered."""
+        """The same fleet with a DNS name that has `steer: true`."""
         return replace(self, name=f"{self.name}-steered", steered=True)
 
     def with_timetable(self) -> "Shape":
-        """The same fleet with schedules, a window and pushes. One with manifests stays as it is."""
+        """The same fleet with schedules, a time window and policy pushes. A fleet with manifests is returned unchanged."""
         return self if self.deploys else replace(self, name=f"{self.name}-scheduled", scheduled=True)
 
     def with_drills(self) -> "Shape":
         return replace(self, name=f"{self.name}-drilled", drilled=True)
 
     def with_trait(self, trait: str) -> "Shape":
-        """The same fleet with one of `TRAITS`. A short one has no room for autoscalers."""
+        """The same fleet with one of `TRAITS`. A `short` fleet gets no autoscalers, because it lacks the capacity."""
         fits = trait and not (trait == AUTOSCALED and self.short)
         return replace(self, name=f"{self.name}-{trait}", trait=trait) if fits else self
 
@@ -127,13 +127,13 @@ class Shape:
 AUTOSCALED, SLOW_PODS, WEIGHTED = TRAITS = ("autoscaled", "slow-pods", "weighted")
 """Autoscalers size `ledger` under a changing demand; pods take a minute; the first cluster has twice the weight of the others."""
 TRAIT_SHARE = 0.08
-"""Of the seeds, for each trait."""
+"""The fraction of seeds that have each trait."""
 MORE_DEPLOYS_SHARE = 0.15
-"""Of the seeds without a remainder of their own: those that have manifests as well."""
+"""The fraction that also gets manifests, among the seeds to which `seed % DEPLOYS_EVERY` assigns no feature."""
 INSTALLED_SHARE = 1 / 3
-"""Of the seeds: those that play the installed fleet."""
+"""The fraction of seeds that use the installed fleet."""
 PLAIN_SEEDS = 100
-"""The first seeds have none of these: the tests of mutants name the seeds that catch each."""
+"""Seeds up to this number get none of the variations above, because the mutant tests name the seeds that catch each mutant."""
 AUTOSCALER = Autoscaler(name="api", min_replicas=2, max_replicas=5, resource_version="1")
 
 WHOLE = Shape(
@@ -153,15 +153,15 @@ SMALL_SHARE = 0.1
 DEPLOYS_EVERY = 8
 """One seed in so many has an application with manifests."""
 PARTS_REMAINDER = 7
-"""Of `DEPLOYS_EVERY`: these seeds have an application of several parts."""
+"""Seeds with this remainder modulo `DEPLOYS_EVERY` have an application of several workloads."""
 NOTIFIES_REMAINDER = 5
-"""Of `DEPLOYS_EVERY`: these seeds have notifiers."""
+"""Seeds with this remainder modulo `DEPLOYS_EVERY` have notifiers."""
 MORE_NOTIFIERS_SHARE = 0.65
-"""Of the other seeds: those that have notifiers too. The rest stand for people who page by Prometheus alone."""
+"""The fraction of the other seeds that also have notifiers. The rest represent teams that page only through Prometheus."""
 STEERED_SHARE = 0.25
-"""Of the seeds: those that have a steered name."""
+"""The fraction of seeds that have a steered DNS name."""
 SCHEDULED_SHARE = 0.23
-"""Of the seeds without manifests, and so a fifth of all: those that have a timetable."""
+"""The fraction of the seeds without manifests that have schedules: about a fifth of all seeds."""
 SHAPES = {
     shape.name: shape
     for size in (WHOLE, FEW_VANTAGES, SMALL, INSTALLED)
@@ -204,9 +204,9 @@ BOOKS = WorkloadRef(object_kind="StatefulSet", namespace="ledger", name="books")
 CART = WorkloadRef(object_kind="Deployment", namespace="shop", name="cart")
 SEARCH = WorkloadRef(object_kind="Deployment", namespace="shop", name="search")
 PARTS = (WEB, CART, SEARCH)
-"""The parts of `shop`, where it has several. `CART` runs in each cluster, the others are divided."""
+"""The workloads of `shop` in a fleet with `parts`. `CART` runs in each cluster; the others' replicas are divided among clusters."""
 STANDBY = "west-a1"
-"""Takes the replicas of an application of several parts that the others cannot. Until then it runs none and has no clients."""
+"""The standby cluster of a fleet with `parts`. It has no replicas or traffic of `shop` until the other clusters are full."""
 MAIN_WORKLOADS = {"shop": WEB, "ledger": API}
 """The workload that serves each application's clients."""
 WRITER_CLUSTERS = ("north-a1", "south-a1", "west-a1")
@@ -354,7 +354,11 @@ def _vantages(shape: Shape) -> tuple[VantageEntry, ...]:
 
 
 def _parts(shape: Shape) -> tuple[Workload, ...]:
-    """The first group has no room for a lost cluster's replicas of `WEB`: by its maximum, or in a `short` fleet by its nodes."""
+    """The workloads of `shop` in a fleet with `parts`.
+
+    The first placement group cannot absorb a lost cluster's replicas of `WEB`: its maximum prevents that, or in a `short` fleet
+    its node capacity.
+    """
     rules = tuple(
         PlacementRule(cluster=ClusterName(name), group=int(name == STANDBY)) for name in shape.clusters
     )
@@ -405,7 +409,7 @@ def _name(application: str, clusters: tuple[ClusterName, ...]) -> DNSName:
 
 
 def with_drill(policy: Policy, seed: int) -> Policy:
-    """The north has a single writer, so only `shop` can leave it."""
+    """Add a random drill to the policy. `ledger` has a single writer in the north, so only `shop` can leave that region."""
     dice = Random(f"drill/{seed}")  # noqa: S311 - reproducible, not secret
     whole = bool(policy.databases) or dice.random() < 0.5
     regions = ["south", "west", *(["north"] * (not whole or bool(policy.databases)))]

@@ -1,7 +1,7 @@
-"""An operator who knows the truth, as the measure for the controller: what clients would lose if somebody acted at once.
+"""Computes the requests that clients would lose under an all-knowing operator who acts at once, as a benchmark for the controller.
 
-The physics stay: a failure shows at the next probe and is confirmed, pods take time to start, resolvers keep old answers,
-and what no API server or name server accepts does not happen. The operator changes nothing in the fleet.
+Physical limits still apply: a failure shows at the next probe and must be confirmed, pods take time to start, resolvers cache
+answers, and changes need a working API server or name server. The calculation changes nothing in the fleet.
 """
 
 from dataclasses import dataclass
@@ -14,14 +14,14 @@ from .lost_requests import RequestShares, Resolvers, lost_share
 from .true_state import TrueState
 
 WORTH = 0.1
-"""How much more of its requests a cluster must fail than the best one, to be worth leaving."""
+"""The operator leaves a cluster whose error rate exceeds the best cluster's by at least this much."""
 CALM_S = 60.0
 """A cluster that served for so long is well again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterFailure:
-    """A cluster's failure until now. `share`: of its requests, at the worst moment, which began at `began_at`."""
+    """A cluster's failure so far. `share` is its peak error rate, and `began_at` is the start of that peak."""
 
     began_at: float
     ended_at: float

@@ -16,10 +16,12 @@ class NoEffect(Exception):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """One fault.
+    """A fault that the simulation can inject.
 
-    `longest_s`: its longest duration in seconds. `lasting`: it often continues when all other faults end, as for a region
-    that stays lost; any other does so now and then. `drawn`: seeds draw it by chance. Others are played only where they are named, because one more drawn fault
+    * `longest_s`: the maximum duration in seconds.
+    * `lasting`: the fault often continues after all other faults end, like a region that stays lost. Other faults do so only
+    occasionally.
+    * `drawn`: seeds choose the fault at random. Other faults are used only where they are named, because adding a drawn fault
     changes every seed.
     """
 

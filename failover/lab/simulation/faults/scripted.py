@@ -198,14 +198,14 @@ def _throttle(world: SimulatedWorld, names: list[ClusterName]) -> Undo:
 
 @scripted("quota-full", "workloads")
 def quota_full(world: SimulatedWorld) -> Undo:
-    """A quota refuses new pods in a cluster whose nodes have room."""
+    """A quota refuses new pods in a cluster whose nodes have free capacity."""
     cluster = world.clusters[random_cluster(world)]
     return limit_replicas(cluster, sum(cluster.settle(ref).placed for ref in cluster.workloads))
 
 
 @scripted("selector-fits-no-node", "workloads")
 def selector_fits_no_node(world: SimulatedWorld) -> Undo:
-    """The node selector of new pods matches no node of a cluster whose nodes have room."""
+    """The node selector of new pods matches no node, although the cluster has free capacity."""
     cluster = world.clusters[random_cluster(world)]
     whole_again = world.attribute_overrides.set(cluster.faults, "no_node", True)
     return combine_undos(whole_again, cluster.schedule_pods)

@@ -1,4 +1,4 @@
-"""Faults of vantages: dead, stuck, blind, restarted, suspended, or reporting wrong outcomes."""
+"""Faults of vantages: dead, stuck, blind (all probes time out), restarted, suspended, or reporting wrong outcomes."""
 
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.vantages import VantageState
@@ -13,7 +13,7 @@ def random_vantage(world: SimulatedWorld) -> VantageState:
 
 
 def reporting_vantage(world: SimulatedWorld) -> VantageState:
-    """One that is a process of its own, and sends reports."""
+    """A random vantage that runs as a separate process and sends reports. Raises NoEffect if all vantages are controllers."""
     if world.homes:
         raise NoEffect("every vantage is a controller")
     return random_vantage(world)

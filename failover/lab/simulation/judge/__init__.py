@@ -1,5 +1,5 @@
-"""The judge of a simulated fleet: it looks at what clients got, what ran, what paged and what `status` said.
+"""The judge checks a simulation from outside: which requests failed, which replicas ran, which pages fired and what `status` said.
 
-`witness` takes notes each second. `rules` turns the notes into findings. `record` and `rules` import nothing of the controller,
-and no sentence, plan or refusal of the controller excuses a finding.
+`witness` records the fleet each second, and `rules` turns that record into findings. `record` and `rules` import nothing from
+the controller, and no message, plan or refusal of the controller excuses a finding.
 """

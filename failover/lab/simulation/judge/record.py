@@ -1,11 +1,13 @@
-"""The notes about one simulated fleet. The judge's findings follow from them alone."""
+"""The data recorded about one simulation. The judge derives its findings from this record alone."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 NO_ADDRESS, FOREIGN = "(no address)", "(foreign address)"
-"""In place of a cluster: the DNS name has no answer, or leads out of the fleet. Clients of a foreign address count as served."""
+"""Pseudo cluster names for a DNS name that has no answer, or points outside the fleet. Clients of an outside address count as
+served.
+"""
 
 
 class Failures(NamedTuple):
@@ -20,9 +22,10 @@ class Failures(NamedTuple):
 class ServedPlace(NamedTuple):
     """One application in one cluster.
 
-    `answers`: the share of requests that get through without an error; 0 if the cluster is down.
-    `carries`: the share of all the application's clients that its ready replicas can carry; 0 if one of its parts has none.
-    `writes`: whether it reaches a member of its database that takes writes; True without a database.
+    * `answers`: the share of requests that succeed; 0 if the cluster is down.
+    * `carries`: the share of the application's total traffic that the ready replicas can handle; 0 if any of its workloads has
+    none.
+    * `writes`: whether the application reaches a database member that accepts writes; True without a database.
     """
 
     answers: float
@@ -86,7 +89,7 @@ class JudgedChange:
 
 @dataclass(slots=True, kw_only=True)
 class PageableFault:
-    """A fault that a person could be paged for. `ended`: None while it lasts, and for one that is over at once, such as a crash."""
+    """A fault that can justify a page. `ended` is None while the fault lasts, and for an instantaneous fault such as a crash."""
 
     name: str
     began: float

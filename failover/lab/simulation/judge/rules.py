@@ -9,10 +9,10 @@ from failover.lab.simulation.findings import Harm, Violation
 from .record import BeforeAndAfter, Failures, JudgeRecord, Second, WorkloadCounts
 
 FAILING = 0.05
-"""Clients fail from this share of an application's requests."""
+"""Clients count as failing once this share of an application's requests fails."""
 ROUNDING = 0.01
 DETECTION_S = 75
-"""A verdict and its confirmation, or a minute of failed checks; then one evaluation of the conditions."""
+"""Seconds allowed for detection: a confirmed verdict or a minute of failed checks, plus one evaluation of the conditions."""
 SECONDS_LATE_S = 15
 """A page that is late by no more than this is a lesser finding."""
 GAP_S, GAPS_WITHIN_S = 30, 120
@@ -25,7 +25,7 @@ IN_FLIGHT_S = 5.0
 AFTERMATH_S = 60.0
 """How long a fault that is over at once, such as a crash, may justify a page."""
 ANSWERED_S = 20.0
-"""A page that ends so soon after a person's command has needed that person."""
+"""A page that ends within this many seconds of a person's command counts as necessary."""
 
 JudgeRule = Callable[[JudgeRecord], Iterable[Violation]]
 
@@ -197,7 +197,10 @@ def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
 
 
 def _opened_by_others(ending: BeforeAndAfter) -> set[str]:
-    """The clusters in which a person's number of one part stands. The other parts need a replica there, or its clients fail."""
+    """The clusters in which a `together` workload still has a replica count that a person set.
+
+    The application's other workloads need a replica there too, or clients fail.
+    """
     return {
         name
         for workload, name, number in ending.set_by_others

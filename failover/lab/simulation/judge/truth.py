@@ -1,4 +1,6 @@
-"""Reads from the simulated world where clients go and what they meet there. It changes nothing, so a seed's log stays the same."""
+"""Reads, for the judge, where simulated clients are sent and whether they are served there. Read-only, so a seed's log is
+unaffected.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -47,9 +49,10 @@ def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -
 
 
 def demand_of(world: TrueState, application: str) -> float:
-    """The replicas that all clients need: those that the fleet began with, whatever runs now.
+    """The replicas needed to serve all clients: the fleet's initial count, regardless of how many run now.
 
-    Behind its owner's weights a cluster may get more clients than it carries at rest. Then the demand is as high as it can carry.
+    The owner's weights of a steered DNS name may send a cluster more traffic than its baseline replicas can handle. The demand
+    is then lowered until that cluster copes.
     """
     ref, steered = MAIN_WORKLOADS[application], world.steered
     first: dict[str, int] = {name: world.first_replicas(name, ref) for name in world.clusters}

@@ -1,6 +1,7 @@
-"""Takes the judge's notes while a simulated fleet lives.
+"""Records a running simulation each second, for the judge.
 
-Of the controller it reads only what people see: the first word of `failover status`, and the conditions that page.
+From the controller, the `Witness` reads only what people see: the first word of `failover status`, and the conditions that
+page.
 """
 
 import asyncio
@@ -35,7 +36,7 @@ from .record import (
 from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
 
 ON_PURPOSE = ("people", "edits")
-"""Areas of faults that are nothing to page for: a person did it on purpose."""
+"""Fault areas that do not justify a page, because a person acted on purpose."""
 MISTAKES = ("policy-blank", "policy-file-broken")
 """Faults of those areas that nobody intends. They end only because a person repairs the file."""
 LOOK_S = 17.0
@@ -45,7 +46,9 @@ RETRY_S, PATIENCE_S = 40.0, 400.0
 
 
 def _adds_replicas(event: trace.Applied) -> bool:
-    """Such a change takes no ready replica away. If some are missing since the last note, others have removed them."""
+    """True for a scale-up. A scale-up removes no ready replica, so any replicas missing since the last sample were removed by
+    others.
+    """
     return isinstance(event.seen, int) and isinstance(event.after, int) and event.after > event.seen
 
 
@@ -68,7 +71,7 @@ class Witness:
         self._moved_for_balance: set[str] = set()
 
     def begin(self) -> None:
-        """Take a note now and in every second to come."""
+        """Record the fleet now and every second from now on."""
         world = self._world
         self._first = first = truth.fleet_of(world)
         if world.to_push is not None:  # a time window may have changed the weights of `ledger` already
@@ -196,7 +199,7 @@ class Witness:
             )
 
     def _may_shed(self, application: str, kind: RunKind) -> bool:
-        """Whether the policy orders that this application gives up replicas after a loss, for one of an earlier tier."""
+        """True if the policy makes this application shed replicas after a loss, in favour of a higher-priority application."""
         applications = self._world.full_policy.applications
         tier = next(one.tier for one in applications if one.name == application)
         return kind in (RunKind.EVACUATION, RunKind.STEERING) and any(
