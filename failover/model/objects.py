@@ -1,4 +1,7 @@
-"""Kubernetes objects that an application keeps in several clusters: what should stand there, what does, and what is ours."""
+"""The Kubernetes objects that an application keeps in several clusters: their desired state, live state and ownership.
+
+A cluster's ledger lists the objects that failover manages there.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,11 +18,11 @@ WORKLOAD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet")
 """Kinds of the group `apps` whose replicas are divided over clusters."""
 
 GOVERNING_KINDS = ("PriorityClass", "RuntimeClass", "LimitRange", "ResourceQuota", "NetworkPolicy")
-"""Kinds that govern pods, and must stand before the first one starts."""
+"""Kinds that govern pods, and must exist before the first pod starts."""
 REGISTRATION_KINDS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "APIService")
 """Kinds that make the API server call a workload."""
 UNANSWERED = "failed calling webhook"
-"""The API server's words for a webhook that gave no verdict."""
+"""The API server's error text for a webhook that did not answer."""
 
 STAGES = (
     ("Namespace",),
@@ -59,9 +62,9 @@ class ObjectRef:
     namespace: str
     name: str
     scaled: WorkloadKind | None = later(None, compare=False)
-    """The policy makes it a workload, although its kind is none by default."""
+    """Set if the policy declares the object a workload, although its kind is not a workload by default."""
     template_only: bool = later(False, compare=False)
-    """A Rollout takes its pods' template from it, so it is no workload."""
+    """The object only supplies the pod template of a Rollout, so it does not count as a workload."""
 
     def __str__(self) -> str:
         """`Deployment/shop/web`; custom resources with their group: `Widget.example.com/shop/blue`."""
@@ -103,7 +106,7 @@ class ObjectRef:
 
     @property
     def is_custom(self) -> bool:
-        """Whether a definition or an APIService brings its kind."""
+        """Whether the object's kind comes from a CRD or an APIService."""
         return "." in self.group and self.group not in _BUILT_IN_GROUPS
 
     @property
@@ -144,7 +147,7 @@ class ObjectAction(StrEnum):
     APPLY = "apply"
     DELETE = "delete"
     RELEASE = "release"
-    """It stays as it is, without our marks: failover has nothing to do with it any more."""
+    """Remove failover's marks and stop managing the object, which otherwise stays unchanged."""
     REPLACE = "replace"
     """It is deleted, so that the next step can create it anew."""
 
@@ -202,7 +205,7 @@ class Traits:
     template: ObjectRef | None = later(None)
     """Of a Rollout: the object of its `workloadRef`."""
     due_once: bool = later(False)
-    """Of a CronJob that is due in one cluster of the fleet."""
+    """Set for a CronJob that must run in only one cluster of the fleet."""
     pauses_in_standby: bool = later(False)
     """Of a ScaledJob, or of a ScaledObject that scales to zero."""
     has_steps: bool = later(False)
@@ -215,7 +218,9 @@ class Traits:
 
 NO_TRAITS = Traits()
 CREATED_FOR = "failover/created-for"
-"""Annotation of a Namespace that was created while rights were granted: the application whose next deploy makes it ours."""
+"""Annotation of a Namespace that was created when permissions were granted. It names the application whose next deploy takes it
+over.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -242,7 +247,7 @@ class Manifest:
         return self.ref.kind == "Secret" and not self.ref.group
 
     def body_at(self, cluster: ClusterName) -> str:
-        """What one cluster gets."""
+        """Return the object's body for one cluster, with that cluster's overrides."""
         return dict(self.varied).get(cluster, self.body)
 
 
@@ -286,7 +291,9 @@ class Release:
     version: str
     clusters: Mapping[ClusterName, tuple[WantedObject, ...]]
     knows_together: bool = later(False)
-    """False for an application that was first deployed without `together` and `replicas`: it keeps that meaning."""
+    """False for an application that was first deployed without `together` and `replicas`. Such an application keeps its earlier
+    behavior.
+    """
 
     @property
     def workloads(self) -> dict[WorkloadRef, WantedObject]:
@@ -321,11 +328,11 @@ class Progress(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Readiness:
-    """An object's progress, and the cause in its controller's words.
+    """An object's progress, and the cause as its Kubernetes controller reports it.
 
-    `runs_template`: ready pods run its present template. `keeps_old_pods`: none does, and it will start none by itself.
-    `tentative`: its controller may not have reacted to the latest change yet. `needs_patience`: its controller is known to take
-    some seconds for its first answer, or to take this failure back.
+    `runs_template`: ready pods run the current template. `keeps_old_pods`: no ready pod does, and the controller will not start
+    any. `tentative`: the controller may not have seen the latest change yet. `needs_patience`: the controller is known to need
+    some seconds to report a first status, or to clear this failure.
     """
 
     progress: Progress
@@ -337,7 +344,7 @@ class Readiness:
 
     @property
     def holds_up(self) -> bool:
-        """Whether a deploy may not go on."""
+        """Whether this state blocks a deploy."""
         return self.progress not in (Progress.READY, Progress.APPLIED, Progress.WAITING)
 
 
@@ -384,9 +391,11 @@ class ObjectState:
     created_for: str = ""
     """The application for which this Namespace was created while rights were granted, until its first deploy."""
     immutable: tuple[str, ...] = ()
-    """The fields for whose change it is `refused`: only a new object can have the manifest's values."""
+    """The immutable fields that cause `refused`. Only a recreated object can have the manifest's values."""
     refused_until_changed: str = ""
-    """The refusal that holds until another object of the manifests is changed. A deploy does so first; an incident does not."""
+    """A refusal that lasts until another object of the manifests is changed. A deploy makes that change first; a failover does
+    not.
+    """
     adoption: tuple[str, ...] | None = None
     """The fields that `--adopt` would change, with those that only kubectl or Helm has set; None if it would take nothing from these."""
 
@@ -410,7 +419,7 @@ class OwnedObject:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Occupant:
-    """An object that would go with its namespace or its definition."""
+    """An object that would be deleted along with its namespace or its CRD."""
 
     ref: ObjectRef
     uid: str
@@ -422,7 +431,7 @@ class Occupant:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listing:
-    """The objects in a namespace or of a definition, without those that Kubernetes creates by itself and failover's own rights."""
+    """The objects in a namespace or of a CRD, except those that Kubernetes creates by itself and failover's own RBAC objects."""
 
     objects: tuple[Occupant, ...] = ()
     unknown: tuple[str, ...] = ()
@@ -435,12 +444,12 @@ class Listing:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemovalFacts:
-    """The facts that decide whether objects of ours may be deleted in one cluster."""
+    """The facts that decide whether managed objects may be deleted in one cluster."""
 
     contents: Mapping[ObjectRef, Listing] = field(default_factory=dict)
-    """Of the namespaces and definitions that shall go."""
+    """The contents of the namespaces and CRDs to be deleted."""
     claims: tuple[Listing, ...] = ()
-    """The volume claims in the namespaces of the objects that shall go."""
+    """The volume claims in the namespaces of the objects to be deleted."""
     heirs: Mapping[ObjectRef, ApplicationName] = field(default_factory=dict)
     """The other application whose manifests name an object."""
     tenants: Mapping[ObjectRef, ApplicationName] = field(default_factory=dict)
@@ -450,12 +459,12 @@ class RemovalFacts:
     behind: tuple[tuple[ApplicationName, str], ...] = ()
     """Of a prune: for each object that is not rolled out in the deployed version, its application and a sentence."""
     unanswered: tuple[OwnedObject, ...] = ()
-    """Objects that shall go and may exist: their creation had no answer, and was not read back yet."""
+    """Objects to be deleted that may exist: their creation got no response, and has not been read back yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterObjects:
-    """One reading of a cluster's objects, and the ledger of our objects there.
+    """A snapshot of a cluster's objects, and the ledger of the managed objects there.
 
     `taken_mono`: None if the cluster could not be read; then `states` is empty.
     """
@@ -468,7 +477,7 @@ class ClusterObjects:
 
 
 class ObjectStanding(StrEnum):
-    """What an object is in a cluster."""
+    """How an object in a cluster compares with its manifest."""
 
     MISSING = "missing"
     SAME = "same"
@@ -478,7 +487,7 @@ class ObjectStanding(StrEnum):
     NOT_OURS = "not-ours"
     """An object of that name exists that failover neither created nor adopted."""
     EXTRA = "extra"
-    """It is ours, and no manifest names it."""
+    """failover manages the object, but no manifest lists it."""
     FAILED = "failed"
     """A Job that failed, or whose outcome is unknown."""
     REFUSED = "refused"
@@ -486,4 +495,4 @@ class ObjectStanding(StrEnum):
     UNKNOWN = "unknown"
     """The cluster could not be read. By the ledger it got this version."""
     OWED = "owed"
-    """The cluster could not be read, and it has not got this version."""
+    """The cluster could not be read, and this version is still pending there."""

@@ -77,7 +77,7 @@ class ClusterAddresses:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ByName:
-    """Makes a probe a request by name. `name`: as the policy has it. `resolvers`: none means the system's."""
+    """Makes a probe resolve a DNS name as a client would. `name`: as in the policy. `resolvers`: empty for the system's."""
 
     name: str
     resolvers: tuple[ZoneServer, ...] = ()
@@ -110,7 +110,7 @@ class ProbeDefinition:
     timeout_s: float
     by_name: ByName | None = later(None)
     inferred: bool = later(False)
-    """It is no probe that a user wrote: the vantage reports an `Answer`, and the controller judges it."""
+    """failover inferred this check; no user wrote it. The vantage reports an `Answer`, which the controller judges."""
     tls_port: int = later(0)
     """Of an inferred check by plain HTTP: HTTPS is tried on this port first."""
     certificate_only: bool = later(False)
@@ -120,7 +120,7 @@ class ProbeDefinition:
 
     @property
     def definition_hash(self) -> str:
-        """16 hex digits over everything that decides the answer; observations of another one do not count."""
+        """A hash (16 hex digits) of everything that affects the result. Observations with another hash do not count."""
         return digest(self)[:16]
 
     @property
@@ -174,9 +174,9 @@ class ProbeResult:
     """Of a request by name: the cluster of the address that it went to, if that is known."""
     answer: Answer | None = later(None)
     certificate: Certificate = later(Certificate.NOT_ASKED)
-    """Both belong to an inferred check."""
+    """`answer` and `certificate` are set only for an inferred check."""
     error: str = later("")
-    """The HTTP library's own text behind `detail`. It goes into JSON, and into no sentence."""
+    """The HTTP library's original error behind `detail`. It appears in JSON output, but not in messages."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -208,7 +208,7 @@ class Observation:
     answer_ttl_s: float | None = later(None)
     """These six belong to checks and requests by name; see `ProbeResult`."""
     kept: KeptCount | None = later(None)
-    """Makes it a request on a kept connection. Its subject has the drilled cluster, wherever the request went."""
+    """Set for a request on a drill's keep-alive connection. `subject` then names the drilled cluster, wherever the request went."""
 
     @property
     def id(self) -> str:
@@ -255,7 +255,7 @@ class VantageReport:
     """Inferred checks. An earlier release skips this field too."""
 
     def carrying(self, observations: Sequence[Observation]) -> "VantageReport":
-        """The report with each of these in its field."""
+        """Return the report with these observations, sorted into `observations`, `checks`, `by_name` and `kept`."""
         return replace(
             self,
             observations=tuple(one for one in observations if not one.signal.is_for_checks),

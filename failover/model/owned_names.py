@@ -1,4 +1,4 @@
-"""Why a DNS name is not changed: failover did not write it (I14), or cannot write it."""
+"""Messages that explain why a DNS name is left unchanged: failover did not write the record (I14), or cannot write it."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""The checks of a vantage's list in short form: thousands of them differ only in application and host."""
+"""Compacts the list of checks that is sent to a vantage, because thousands of checks differ only in application and host."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

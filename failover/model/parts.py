@@ -1,4 +1,4 @@
-"""Splits record changes that are too large for one atomic change: all additions first, then all removals."""
+"""Splits DNS changes that are too large for one atomic update into parts: all additions first, then all removals."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -12,7 +12,7 @@ RECORD_HEADER = 10
 """Bytes of a record on the wire besides its name and data: type, class, TTL, length."""
 
 POINTER = 2
-"""Bytes of a name that is, or ends in, one that stands in the message already; the zone's own name always does."""
+"""Bytes of a compression pointer, which replaces a name or suffix that is already in the DNS message. The zone's name always is."""
 
 MEMBER_BYTES = 160
 """Upper bound for the usual host name of a load balancer, and for a line of remembered weights."""
@@ -88,7 +88,7 @@ def _names(change: RecordChange) -> int:
 
 
 def _members(change: RecordChange) -> int:
-    """The values that a change states besides those of its record sets: of members' records, and remembered weights."""
+    """Count the extra values that a change carries: the targets of routing records, and stored baseline weights."""
     both = [one for one in (change.before, change.after) if one is not None]
     records = [record for one in both for member in one.members for record in member.records]
     return sum(len(record.targets) for record in records) + sum(
@@ -97,8 +97,10 @@ def _members(change: RecordChange) -> int:
 
 
 def _union(change: RecordChange, able: ZoneCapabilities) -> RecordSet:
-    """Old and new values together. A CNAME, a set that turns from plain to weighted or back, and one that is
-    switched by its weights, changes at once.
+    """Return a record set with both the old and the new values.
+
+    Return just the new set if it must change in one step: a CNAME, a change between plain and weighted, or a set that is
+    switched by its weights.
     """
     before, after = change.before, change.after
     if before is None or bool(after.weights) != bool(before.weights) or before.resting or after.resting:

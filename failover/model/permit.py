@@ -9,10 +9,10 @@ from failover.model.ids import Epoch, IntentId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Permit:
-    """Allows one intent of one epoch until `expires_mono`: the end of the lease less a margin, or, for a removal, of
-    the readings that it relies on.
+    """Allows one intent of one epoch until `expires_mono`.
 
-    Adapters call `still_good(now_mono)` after their last await before each send (I22).
+    A permit expires a margin before the lease ends or, for a removal, when the data that it relies on become stale. Adapters
+    call `still_good(now_mono)` after their last await before each send (I22).
     """
 
     intent: IntentId

@@ -40,11 +40,11 @@ class RunKind(StrEnum):
     FAILBACK = "failback"
     REBALANCE = "rebalance"
     REPAIR = "repair"
-    """A zone gets what runs have decided: drift is put right, a provider that was away is caught up."""
+    """Brings a DNS zone in line with earlier runs: corrects drift, or updates a provider that was unreachable."""
     ADOPTION = "adoption"
-    """Names that exist get our fence, and stay as they are."""
+    """Starts managing existing DNS names: writes failover's fence and leaves the records unchanged."""
     PREPARATION = "preparation"
-    """A cluster is failing and this is not confirmed yet: replacements are started elsewhere already, or removed again."""
+    """Pre-scaling: starts replacement replicas while a cluster's failure is unconfirmed, or removes them again."""
     DEPLOY = "deploy"
     """The clusters of an application get its objects, and the replicas that its manifests name."""
     DELETION = "deletion"
@@ -52,17 +52,17 @@ class RunKind(StrEnum):
     PRUNE = "prune"
     """Objects of an application that no manifest names any more are deleted."""
     HANDOVER = "handover"
-    """An application's objects stay as they are, and failover lets go of them."""
+    """failover stops managing an application's objects, and leaves them in place."""
     SYNC = "sync"
-    """The differences between an application and its intended state are ended."""
+    """Corrects an application's drift from its desired state."""
     SWITCH = "switch"
     """Another member of a database becomes its writer, and the applications follow."""
     FENCING = "fencing"
-    """A deposed writer has returned, and is stopped."""
+    """Stops an old primary that is reachable again."""
     REJOIN = "rejoin"
-    """A deposed writer becomes a copy."""
+    """Makes an old primary a standby database."""
     SUSPENSION = "suspension"
-    """A CronJob that shall be due in one cluster is suspended in a second one."""
+    """Suspends the second instance of a CronJob that must run in only one cluster."""
 
     @cached_property
     def about_database(self) -> bool:
@@ -71,7 +71,7 @@ class RunKind(StrEnum):
 
     @cached_property
     def answers_loss(self) -> bool:
-        """Something was lost: this run may not wait. Every other kind was planned, and gives way to it."""
+        """Whether the run responds to an outage and must not wait. Runs of all other kinds give way to such a run."""
         return self in (RunKind.EVACUATION, RunKind.STEERING)
 
     @cached_property
@@ -81,7 +81,7 @@ class RunKind(StrEnum):
 
     @cached_property
     def removes_objects(self) -> bool:
-        """It deletes Kubernetes objects or lets go of them, which nothing but a person's word may do (I36)."""
+        """Whether the run deletes or stops managing Kubernetes objects, which only a person may order (I36)."""
         return self in (RunKind.DELETION, RunKind.PRUNE, RunKind.HANDOVER)
 
     @cached_property
@@ -119,13 +119,13 @@ class Placement:
     rule: str = ""
     would_change: str = ""
     own: int | None = later(None)
-    """The cluster's resting replicas, in the rows of a failback, a `sync` and a deploy."""
+    """The cluster's baseline replicas, in the rows of a failback, a `sync` and a deploy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shed:
-    """Replicas that another application gives up in a cluster (`after` below `before`) or gets back, and the workload
-    that needs the room.
+    """Replicas that another application gives up in a cluster (`after` below `before`) or gets back. `made_room_for`: the workload
+    that needs the capacity.
     """
 
     owner: ApplicationName
@@ -151,7 +151,7 @@ class ObjectRow:
     detail: str = ""
     action: ObjectAction = later(ObjectAction.APPLY)
     equal: bool = later(False)
-    """It is not ours, and has the values of its manifest."""
+    """failover does not manage the object, but it already matches its manifest."""
     readiness: Readiness | None = later(None)
     """Of an object that a deploy has read."""
 
@@ -189,11 +189,11 @@ class ApplicationPlan:
     capacity_lost: int = later(0)
     """Replicas of workloads that run in each cluster, which leave with the sources and are not replaced."""
     undoes: tuple[RunId, ...] = later(())
-    """Of a failback: runs that it reverts for this application, while others of theirs stay away."""
+    """In a failback: runs that are reverted for this application, while their other applications still await failback."""
     on_new_nodes: int = later(0)
     """Added replicas that fit only on nodes which their clusters have yet to create."""
     database: DatabaseMove | None = later(None)
-    """Of the part of a database."""
+    """Set if this part of the plan is for a database."""
 
     def zoned_records(self) -> tuple[tuple[ZoneName | None, RecordChange], ...]:
         """Each change with its zone; None in plans of older versions."""
@@ -231,7 +231,7 @@ class Plan:
     reached: tuple[ClusterName, ...] = later(())
     """Clusters that were UNKNOWN because too few vantages voted, while every vantage that voted reached them."""
     resting: tuple[RestingReplicas, ...] | None = later(None)
-    """The resting replicas of the workloads that it changes; None in plans of older releases."""
+    """The baseline replicas of the workloads that the plan changes; None in plans of older releases."""
     connection_drain_s: float | None = later(None)
     """The value of `--connection-drain`; None if each application's `connectionDrain` holds."""
     keep_running: bool = later(False)
@@ -323,7 +323,7 @@ class Plan:
 
     @cached_property
     def prepares(self) -> bool:
-        """It starts replacements on suspicion."""
+        """Whether the plan pre-scales for a loss that is not yet confirmed."""
         return self.run_kind is RunKind.PREPARATION and not self.undoes
 
     @cached_property
@@ -335,12 +335,12 @@ class Plan:
 
     @property
     def ends_preparation(self) -> bool:
-        """It removes the replicas that earlier preparations started for a loss that did not come."""
+        """Whether the plan removes replicas that were pre-scaled for a loss that was never confirmed."""
         return self.run_kind is RunKind.PREPARATION and bool(self.undoes)
 
     @property
     def answers_loss(self) -> bool:
-        """It is there because clusters fail: an evacuation, a steering, or the preparation of one."""
+        """Whether the plan responds to failing clusters: an evacuation, a steering, or pre-scaling for either."""
         return self.run_kind.answers_loss or self.prepares
 
     @property
@@ -371,7 +371,7 @@ class Plan:
 
 
 def subject_of(run_kind: str, domain: str, applications: Sequence[str]) -> str:
-    """What people call it: the applications of a deploy or a deletion, the domain of every other run."""
+    """Return a run's subject for messages: the applications of a deploy or a deletion, and the domain of other runs."""
     if not applications or run_kind not in set(RunKind) or not RunKind(run_kind).about_applications:
         return domain
     named = len(applications) <= APPLICATIONS_NAMED
@@ -385,7 +385,9 @@ def _objects_in_hash(part: ApplicationPlan) -> dict[str, object]:
 
 
 def _database_in_hash(move: DatabaseMove | None) -> dict[str, object]:
-    """Not its time, which moves on while a person reads the plan."""
+    """Return the hashed fields of a database move. The recovery point is left out, because it advances while a person reads the
+    plan.
+    """
     return {"database": (move.source, move.target, move.way)} if move else {}
 
 

@@ -1,4 +1,4 @@
-"""What the planner is asked for."""
+"""The request that tells the planner which kind of run to plan, for which clusters and with which options."""
 
 from dataclasses import dataclass
 
@@ -10,11 +10,11 @@ from failover.model.plan import RunKind
 class PlanRequest:
     """Input of the planner.
 
-    `sources`: clusters concerned; one run may cover all of a region's. `assume_down`: clusters to treat as DOWN
-    (what-if). `by_person`: an operator's command, which needs no automatic evidence. `moves`: most replicas that a
-    rebalancing may move. `failing_percent`: of the sources' requests; less than 100 for an intermittent failure.
-    `creates_only`: a deploy that creates what clusters are owed, and changes nothing that stands. `previous`: a deploy of the version before the last.
-    `replace`: objects, as `KIND/NAME`, that a deploy may delete and create again.
+    `sources`: the clusters concerned, up to a whole region. `assume_down`: clusters to treat as DOWN (what-if). `by_person`: an
+    operator's command, which needs no automatic evidence. `moves`: the most replicas that a rebalance may move.
+    `failing_percent`: of the sources' requests; below 100 for an intermittent failure. `creates_only`: a deploy that creates
+    pending objects and changes no existing ones. `previous`: a deploy of the version before the last. `replace`: objects, as
+    `KIND/NAME`, that a deploy may delete and create again.
     """
 
     run_kind: RunKind
@@ -32,12 +32,12 @@ class PlanRequest:
     previous: bool = False
     replace: tuple[str, ...] = ()
     of_drill: bool = False
-    """A database moves only if the request names it, and then in every mode."""
+    """The request comes from a drill: a database moves only if the request names it, and then in every mode."""
     members_only: bool = False
-    """A repair that only switches members off again which somebody has switched on."""
+    """A repair that only turns off routing records that somebody has turned back on."""
     database: DatabaseName | None = None
     member: ClusterName | None = None
-    """Of a command about a database: the member that shall write, or that rejoins."""
+    """For a database command: the member that becomes the writer, or that rejoins."""
     accepts_loss: bool = False
     """A person lets that command lose writes."""
     connection_drain_s: float | None = None

@@ -123,11 +123,11 @@ class ClusterAccess:
 class ClusterEntry:
     """One cluster of the fleet and its place in the failure-domain tree.
 
-    `ipv4`, `ipv6`: endpoint addresses that DNS publishes; `hostname`: what a CNAME to it names. `heartbeat_sha256`: hex
-    digest of the token with which it pushes heartbeats out (H), "" where it pushes none; `more_heartbeat_sha256`: of a second
-    one that is valid while the token is replaced. `labels`: its own over those of
-    the domains that it lies in. `price`: by resource, an hour of one core, of one GiB of memory, of one pod, of one unit.
-    `assumed_free`: the room of nodes that it creates on demand, beside those that exist; None: it creates none.
+    `ipv4`, `ipv6`: endpoint addresses that DNS publishes. `hostname`: the target for CNAMEs. `heartbeat_sha256`: hex digest of
+    the cluster's heartbeat token (H), "" without heartbeats. `more_heartbeat_sha256`: of a second token during rotation.
+    `labels`: the cluster's own, merged over those of its domains. `price`: hourly price of one core, GiB of memory, pod or unit
+    of another resource. `assumed_free`: the extra capacity of nodes that the cluster creates on demand; None if it creates
+    none.
     """
 
     name: ClusterName
@@ -176,8 +176,8 @@ class VantageEntry:
 class Fleet:
     """All clusters that one installation manages, and the vantages that watch them.
 
-    `headroom_percent`: of what is free in a cluster, how much a plan leaves alone, for what fragmentation makes useless.
-    `witnesses`: clusters that run a controller and never an application.
+    `headroom_percent`: the share of a cluster's free capacity that plans leave unused, to allow for fragmentation. `witnesses`:
+    clusters that run a controller and never an application.
     """
 
     name: str
@@ -223,7 +223,7 @@ class Fleet:
         return tuple(domain for domain in self.domains() if text in (domain.name, str(domain)))
 
     def outside_vantages(self, region: RegionName) -> tuple[VantageEntry, ...]:
-        """Vantages that do not sit in the region: those whose D votes count."""
+        """Return the vantages outside the region. Only these vote on the region's data planes."""
         return self._outside.get(region, self.vantages)
 
     @cached_property
@@ -283,9 +283,9 @@ class PlacementRule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Spread:
-    """Over how many domains of a kind a workload is spread, and how much of it one may hold.
+    """Over how many domains of a kind a workload is spread, and the largest share that one domain may hold.
 
-    `at_least`: domains (0: no matter). `at_most_percent`: of what is placed, rounded up to whole replicas; None: no limit.
+    `at_least`: domains; 0 for no minimum. `at_most_percent`: of the placed replicas, rounded up; None for no limit.
     """
 
     over: DomainKind
@@ -336,9 +336,9 @@ class Workload:
 class Application:
     """The unit of protection. `floor`: percent of demand that must be ready elsewhere before traffic moves (I9).
 
-    `tier`: 1 comes first; applications of a later tier may have to give up replicas for it (`onShortage: shed`).
-    `survives`: the kind of domain whose loss it must survive with all of its demand; None: nothing is promised.
-    `moves_on_after_s`: how long a replica may crash, or fail to pull its image, before it is placed elsewhere.
+    `tier`: the priority, 1 is highest; later tiers may have to give up replicas (`onShortage: shed`). `survives`: the kind of
+    domain whose loss the application must survive at full demand; None for no objective. `moves_on_after_s`: how long a replica
+    may crash, or fail to pull its image, before it is placed elsewhere.
     """
 
     name: ApplicationName
@@ -362,7 +362,7 @@ class Application:
     """A release without `together` deployed it, and its workloads are still divided one by one."""
     placement: tuple[PlacementRule, ...] = later(())
     replicas: ReplicaMode | None = later(None)
-    """Both hold for the workloads of its manifests that the policy does not list."""
+    """`placement` and `replicas` apply to workloads in the manifests that the policy does not list."""
     databases: tuple[DatabaseUse, ...] = later(())
     rto_s: float | None = later(None)
     connection_drain_s: float = later(0.0)
@@ -378,7 +378,7 @@ class Application:
 
     @property
     def beside(self) -> DatabaseName | None:
-        """The database in whose writer's region alone it is served."""
+        """The database with `beside: true`, if any. The application is served only in the region of that database's writer."""
         return next((one.database for one in self.databases if one.beside), None)
 
     @property
@@ -428,12 +428,12 @@ class Policy:
         return bool(self.drills) or any(one.rto_s for one in self.applications)
 
     def database(self, name: DatabaseName) -> Database:
-        """Raises KeyError."""
+        """Return the database with this name. Raises KeyError."""
         return {one.name: one for one in self.databases}[name]
 
     @property
     def publishers(self) -> tuple[Application, ...]:
-        """All that have DNS names: the applications, and each database with a name as one more."""
+        """The possible owners of DNS names: all applications, plus a pseudo-application for each database with a DNS name."""
         named = (
             Application(name=part_name(one.name), dns=(one.dns.as_name(),), on_shortage=OnShortage.PARTIAL)
             for one in self.databases
@@ -442,20 +442,20 @@ class Policy:
         return (*self.applications, *named)
 
     def applications_of(self, database: DatabaseName) -> tuple[Application, ...]:
-        """Those that use it."""
+        """Return the applications that use the database."""
         return tuple(
             one for one in self.applications if any(use.database == database for use in one.databases)
         )
 
     def application(self, name: ApplicationName) -> Application:
-        """Raises KeyError."""
+        """Return the application with this name. Raises KeyError."""
         for application in self.applications:
             if application.name == name:
                 return application
         raise KeyError(name)
 
     def zone(self, name: ZoneName) -> Zone:
-        """Raises KeyError."""
+        """Return the DNS zone with this name. Raises KeyError."""
         return {zone.name: zone for zone in self.zones}[name]
 
     @property
