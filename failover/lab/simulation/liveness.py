@@ -1,7 +1,7 @@
-"""Liveness: some time after the faults, a controller leads, no run hangs, and automation has answered every lasting loss.
+"""Checks liveness: some time after the faults, there is a leader, no run hangs, and automation has handled every lasting outage.
 
-Some faults may still be active. The simulated world tells what is possible, and `status` must give the reason for what is left
-undone. What clients meet, and whether that pages, is the judge's matter.
+Some faults may still be active. The simulation's actual state decides which actions are possible, and `status` must explain any
+that were not taken. Failed requests and paging are checked by the judge instead.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -113,7 +113,7 @@ def _votes_are_hindered(world: SimulatedWorld) -> bool:
 
 
 def _has_free_capacity(world: SimulatedWorld, name: ClusterName) -> bool:
-    """Only the clusters of a `short` fleet ever fill up."""
+    """True if the cluster can run another replica. Only the clusters of a `short` fleet ever fill up."""
     cluster = world.clusters[name]
     large = sum(one.wanted for one in cluster.workloads.values() if one.requests == LARGE)
     return BATCH not in cluster.workloads or large < LARGE_PER_NODE * cluster.nodes
@@ -146,7 +146,7 @@ def _missing_replicas(
 
 
 def _given_up_by_people(world: SimulatedWorld, ref: WorkloadRef) -> int:
-    """A number that a person sets with kubectl becomes the cluster's baseline (docs/guides/placement.md)."""
+    """How many baseline replicas people removed with kubectl. A count set by hand becomes the baseline (docs/guides/placement.md)."""
     numbers = {
         name: number
         for name, cluster in world.clusters.items()
@@ -204,7 +204,7 @@ def _warnings(world: SimulatedWorld, status: Status, codes: Collection[str]) -> 
 
 
 def _concerns(condition: Condition, application: str, lost_regions: Collection[str]) -> bool:
-    """Whether it names the application, or names a lost region and no application."""
+    """True if the condition names the application, or names a lost region and no application."""
     if any(_names(condition, one) for one in MAIN_WORKLOADS):
         return _names(condition, application)
     return any(_names(condition, region) for region in lost_regions)

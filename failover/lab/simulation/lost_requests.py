@@ -15,8 +15,9 @@ from .fleet import APEX, MAIN_WORKLOADS, TTL_S, ZONE
 from .true_state import TrueState
 
 CARRIES = 1.5
-"""How many times its usual load a replica carries before requests fail: replicas are planned for two thirds of what they
-can do, so two thirds of them serve everybody.
+"""The multiple of its usual load that a replica can handle before requests fail.
+
+Replicas are sized for two-thirds utilization, so two thirds of them can serve all clients.
 """
 
 RequestShares = Mapping[ClusterName | None, float]
@@ -39,7 +40,9 @@ class LostSecond:
 
 
 class Resolvers(Generic[Target]):
-    """What clients' resolvers hold for one application: each answer for its TTL, fetched at any moment of it."""
+    """The clients' DNS caches for one application. Each answer is kept for its TTL, and refreshes are spread evenly over that
+    time.
+    """
 
     def __init__(self, ttl_s: int = TTL_S) -> None:
         self._ttl_s = ttl_s

@@ -19,7 +19,7 @@ TOKEN = ObjectRef(group="", kind="Secret", namespace="shop", name="token")
 ENTRANCE = ObjectRef(group="", kind="Service", namespace="shop", name="web")
 SERVER = object_of(WEB)
 INVOICES = ObjectRef(group="batch", kind="CronJob", namespace="shop", name="invoices")
-"""It is due in one cluster."""
+"""A CronJob that must be active (`due`) in only one cluster."""
 ANNEX = ObjectRef(group="", kind="Namespace", namespace="", name="annex")
 NOTES = ObjectRef(group="", kind="ConfigMap", namespace="annex", name="notes")
 """A second namespace and its one object, which the folder holds only for a while."""
@@ -51,7 +51,7 @@ class ManifestFolder:
 
     @property
     def stamp(self) -> tuple[int, frozenset[ObjectRef]]:
-        """Differs when a file does."""
+        """A value that changes whenever a file changes."""
         return self.version, self.missing
 
     @property

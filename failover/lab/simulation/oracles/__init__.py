@@ -1,7 +1,7 @@
-"""Oracles: each class checks one invariant on every event, by the true state of the simulation.
+"""Oracles: each class checks one invariant on every event, against the simulation's actual state.
 
-To add one, subclass `Oracle`, name its invariant, and put it into the tuple at the end of its module. Add a mutant that
-it catches (`tests/simulation/mutants`): without one, nothing shows that the oracle works.
+To add an oracle, subclass `Oracle`, name its invariant, and put it into the tuple at the end of its module. Also add a mutant,
+a deliberate bug that the oracle catches (`tests/simulation/mutants`), to show that the oracle works.
 """
 
 from failover.lab.simulation.findings import Violation
@@ -65,6 +65,6 @@ DATABASE_ORACLES: tuple[type[Oracle], ...] = (
     PagesAreTrue,
     DrillsEndAtHome,
 )
-"""Those of the seeds with a database. The others count on replicas and clients that may be in every cluster."""
+"""The oracles for seeds with a database. The other oracles assume that every cluster may have replicas and traffic."""
 
 __all__ = ["DATABASE_ORACLES", "ORACLES", "Oracle", "Violation"]

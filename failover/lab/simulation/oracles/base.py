@@ -23,9 +23,9 @@ FAILURES = frozenset(
 )  # fmt: skip
 """Outcomes that may count towards "down". `local` is missing: such a failure is the vantage's own."""
 DECISION_DELAY_S = 8.0
-"""Most seconds between a reading of the fleet and the journal entry of the decision based on it."""
+"""Maximum seconds between an inventory of the fleet and the journal entry of the decision based on it."""
 RECENT_READING_S = 15.0
-"""Most seconds for which a reading that shows enough ready replicas counts after a loss."""
+"""After a loss, an inventory that shows enough ready replicas is valid for at most this many seconds."""
 RECOVERY_DELAY_S = 1.0
 """An entry that is found this many seconds after it was written was decided before a crash."""
 

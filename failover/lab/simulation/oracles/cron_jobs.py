@@ -1,4 +1,4 @@
-"""The oracle of I53: where the CronJob that runs once in the fleet is due."""
+"""The oracle of I53: a `once` CronJob is active in only one cluster. `due` means present and not suspended."""
 
 from collections.abc import Sequence
 
@@ -17,7 +17,11 @@ SLOW_S = 1.0
 
 
 class DueOnce(Oracle):
-    """A cluster that returns is due until the controller has seen it, which nothing can prevent. That must be over at the end."""
+    """Checks that a `once` CronJob is active in only one reachable cluster.
+
+    In a recovering cluster, the CronJob is unavoidably active until the controller sees it. That overlap must be over at the
+    end.
+    """
 
     invariant, about = (
         "I53",

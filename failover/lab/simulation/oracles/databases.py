@@ -1,6 +1,7 @@
 """Oracles of I47 to I52: single writers stay with their volumes, and a database keeps one writer and its writes.
 
-They judge by the twin's logs, in which each write says when it was acknowledged.
+The oracles read the fake database's logs, which record when each write was acknowledged. A `copy` is a standby database, a
+`printed` time is a recovery point, and a `stray` is a database member that was promoted by hand.
 """
 
 from collections.abc import Sequence
@@ -72,7 +73,9 @@ class DatabaseOracle(Oracle):
         """Check one change."""
 
     def rivals(self, cluster: ClusterName) -> list[ClusterName]:
-        """The other members that may write. Nobody can know that of a stray one in time."""
+        """The other database members that may write. Those promoted by hand are excluded: the controller cannot know of them in
+        time.
+        """
         database = self.database
         return [
             name
@@ -90,7 +93,7 @@ class NoSecondWriter(DatabaseOracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.accepted: ClusterName | None = None
-        """The member whose promotion with loss a person has asked for last. Automation may send that again."""
+        """The database member that a person last asked to promote despite data loss. Automation may repeat that promotion."""
 
     def see(self, event: trace.Event) -> None:
         super().see(event)
@@ -123,7 +126,10 @@ class NoSecondWriter(DatabaseOracle):
             )
 
     def _was_down_for(self, cluster: str, seconds: float, run: TrackedRun) -> bool:
-        """An outage may end between the decision and the change, or pause too briefly for a verdict."""
+        """True if the cluster's recent outages add up to `seconds`.
+
+        They are summed because an outage may end between the decision and the change, or pause too briefly for a verdict.
+        """
         outages = (
             lasted
             for name, application, at, lasted in self.world.recovered
@@ -142,7 +148,7 @@ class NoWriteIsLost(DatabaseOracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.printed: dict[str, tuple[datetime, float]] = {}
-        """By run: the time in its plan, also as a monotonic second."""
+        """By run: the recovery point in its plan, as wall-clock and monotonic time."""
 
     def see(self, event: trace.Event) -> None:
         super().see(event)
@@ -171,7 +177,7 @@ class NoWriteIsLost(DatabaseOracle):
             database.strays.discard(change.cluster)
 
     def _check_status(self, holder: str, cluster: ClusterName) -> None:
-        """The time that the acting controller would print for this copy now."""
+        """Check the recovery point that the leader would report for this standby database now."""
         process = self.world.acting
         if (
             process is None
@@ -189,12 +195,18 @@ class NoWriteIsLost(DatabaseOracle):
             self._check(cluster, self._on_both_clocks(safe, context.now().wall), holder)
 
     def _on_both_clocks(self, at: datetime, wall: datetime | None = None) -> tuple[datetime, float]:
-        """`wall`: the present by a controller's clock, which follows a jump only once that is journaled."""
+        """Return `at` as wall-clock and monotonic time.
+
+        `wall` is the current time on a controller's clock, which follows a clock jump only once the jump is journaled.
+        """
         now = self.world.clock.now()
         return at, now.mono - ((wall or now.wall) - at).total_seconds()
 
     def _check(self, cluster: ClusterName, printed: tuple[datetime, float], who: str) -> None:
-        """Where the clock has jumped, a write counts only if it came before the time on both clocks."""
+        """Check that the standby database has every write before the recovery point.
+
+        Because clocks can jump, a write counts only if it is earlier on both clocks.
+        """
         if not self.database.strays:
             lost = self.database.first_missing(cluster, self.database.writer)
             holds = (
@@ -216,7 +228,7 @@ class OnePromotionALoss(DatabaseOracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.chosen: tuple[int, ClusterName] | None = None
-        """The writer's tenure, and the copy for which a promotion with loss was journaled in it."""
+        """The writer's tenure number, and the standby database whose lossy promotion was journaled during that tenure."""
         self.deposed: set[ClusterName] = set()
 
     def see(self, event: trace.Event) -> None:
@@ -291,9 +303,10 @@ def _shows(step: DatabaseStep | WaitDatabaseStep, roles: Roles) -> bool:
 
 
 class NothingIsErased(DatabaseOracle):
-    """Patroni rewinds a member to the history of a new source. So that counts as erasing, with every driver.
+    """Checks that a database member does not lose writes by following a new source.
 
-    Writes that a failover inside the writer has lost count no more.
+    Patroni rewinds a member to its new source's history, so such a change counts as erasing with every driver. Writes already
+    lost in a failover inside the writer's cluster are ignored.
     """
 
     invariant, about = (
@@ -318,7 +331,9 @@ class NothingIsErased(DatabaseOracle):
             )
 
     def _announced(self, erased: Write, change: DatabaseChange, run: TrackedRun) -> bool:
-        """Whether the write reached the copy after the last look at it, its writer still has it, and the plan said exactly that."""
+        """True if the write reached the standby database after it was last read, its writer still has it, and the plan warned of
+        this case.
+        """
         members = self.database.members
         unseen = members[change.cluster].log.index(erased) >= (change.position or 0)
         words = (f"the copy at {change.cluster} ", f"are erased there, and remain only at {erased.member}")

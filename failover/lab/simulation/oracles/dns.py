@@ -1,4 +1,7 @@
-"""Oracles of I13 to I15: they check every version of every zone."""
+"""DNS oracles (I13 to I15): managed record sets are never empty, other records stay untouched, and no change uses a stale read.
+
+The oracles check every version of every zone.
+"""
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.world import SimulatedWorld
@@ -145,7 +148,7 @@ class NoStalePlan(Oracle):
 
 
 def _content(item: RecordSet | None) -> tuple[object, ...]:
-    """Its values, with their weights if it has any."""
+    """The record set's values, with their weights if it has any."""
     if item is None:
         return ()
     return tuple(zip(item.values, item.weights, strict=True)) if item.weights else tuple(sorted(item.values))

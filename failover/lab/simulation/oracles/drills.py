@@ -14,11 +14,11 @@ from failover.status.conditions import conditions_of
 from .base import Oracle, Runs
 
 MEDDLING = ("edits", "manifests", "members", "people", "rebuilding", "workloads", "dns", "disk", "database")
-"""Areas of faults that may change replicas, names or the journal themselves."""
+"""Fault areas that can themselves change replicas, DNS records or the journal."""
 
 
 class DrillsEndAtHome(Oracle):
-    """Replicas, names and the writer are compared where nobody else has changed them meanwhile."""
+    """Compares replicas, DNS records and the writer before and after a drill, unless something else may have changed them."""
 
     invariant, about = "I54", "every drill ends with the fleet as it was before, or pages"
 
@@ -28,7 +28,7 @@ class DrillsEndAtHome(Oracle):
         self.meddling: set[str] = set()
         self.stranded: DrillEnded | None = None
         self.left = False
-        """Whether the stranded drill has left the fleet changed."""
+        """Whether the drill that could not fail back has left the fleet changed."""
 
     def see(self, event: trace.Event) -> None:
         if not self.world.policy.drills:

@@ -1,6 +1,6 @@
 """Oracles of I1 to I5 and I13: automation acts only on a fresh failure that a quorum saw and no vantage disputes.
 
-They compare the observations that a controller received with the true outcomes.
+The oracles compare a controller's observations with the actual outcomes. To `convict` a cluster is to declare it down.
 """
 
 from failover.lab.simulation import trace
@@ -261,7 +261,9 @@ class MayLookDead(EvidenceOracle):
 
 
 class NeverEvacuateWhatServes(MayLookDead):
-    """After a path has recovered, only the next probe shows it."""
+    """Checks that automation never moves away from a serving cluster. Allows for the delay until the next probe shows a recovered
+    path.
+    """
 
     invariant, about = "I4", "automation moves nothing away from a serving cluster"
 
@@ -285,9 +287,10 @@ class NeverEvacuateWhatServes(MayLookDead):
 
 
 class NeverRemoveWhatIsBack(MayLookDead):
-    """Checks the intent of a run's first record change. Later changes, and those that follow a writer, rest on the run itself (I21).
+    """Checks that a run's first DNS change removes no cluster that has recovered.
 
-    A cluster that fails intermittently serves at times: `intermittent.py` checks what takes its clients away.
+    The run itself justifies later changes, and those that follow a database writer (I21). A flapping cluster serves at times,
+    so `intermittent.py` checks its removal instead.
     """
 
     invariant, about = "I13", "the first record change of automation removes no address that serves again"
