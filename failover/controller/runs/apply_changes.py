@@ -1,4 +1,8 @@
-"""Carries out changes: composes the intent, gets a permit, journals the intent, sends the change, journals the effect."""
+"""Makes the changes of runs so that each is permitted and journaled before it is sent.
+
+For each change: composes the intent (the record of what will be sent), gets a permit from the guards, journals the intent,
+sends the change, and journals the effect (the outcome). A change has `landed` when the target has applied it.
+"""
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
@@ -79,9 +83,9 @@ def compose(context: Context, run: Run, step: StepId, change: Change) -> Intent:
 
 
 def _evidence(context: Context, run: Run) -> tuple[str, ...]:
-    """What a change rests on (I2): for a person, their probe; for automation, recent observations.
+    """Returns the evidence that justifies a change (I2): the person's probe, or recent observations for automation.
 
-    After the first record change the run itself is the evidence, with what it was opened for.
+    After the first DNS change, the evidence is the run itself and the observations for which it was opened.
     """
     if not is_automatic(run.actor):
         return run.citations or (f"run={run.id}",)
@@ -152,7 +156,7 @@ async def apply_changes(
 def is_permitted(
     context: Context, run: Run, step: StepId, change: Change, readiness: ReadinessReading
 ) -> bool:
-    """Whether the guards would let a change go now. It needs the lease."""
+    """Whether the guards would permit the change now. The caller must hold the lease."""
     run = context.runs.get(run.id, run)
     return isinstance(
         grant(compose(context, run, step, change), run, context.guard_context(readiness=readiness)), Permit
@@ -162,7 +166,7 @@ def is_permitted(
 async def apply_change(
     context: Context, run: Run, step: StepId, change: Change
 ) -> tuple[Intent, Effect] | Refusal:
-    """Carry out one change. The caller journals its effect. A refusal if it may not go now."""
+    """Carries out one change, or returns the guards' refusal. The caller journals the effect."""
     run = context.runs.get(run.id, run)
     intent = compose(context, run, step, change)
     answer = grant(intent, run, context.guard_context())
@@ -198,7 +202,7 @@ async def _send_one(
 
 
 def _overtaken(context: Context, run: Run, step: StepId) -> bool:
-    """Whether the run was stopped, or gave the step up, after the permit. `run`: as it was then."""
+    """Whether the run was stopped, or the step failed, after the permit was granted. `run`: the state at that time."""
     current = context.runs.get(run.id, run)
     if step not in current.steps:
         return False  # a fence belongs to no step

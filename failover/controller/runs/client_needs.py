@@ -1,4 +1,4 @@
-"""Works out what an application's clients need and where its names send them, for the permit of a removal."""
+"""Computes how many replicas an application's clients need and where DNS sends them, so that the guards can judge a removal."""
 
 from dataclasses import replace
 
@@ -21,7 +21,9 @@ from failover.planner.target.cluster_replicas import replicas_by_cluster
 def with_needs(
     context: Context, run: Run, name: ApplicationName, reading: ReadinessReading
 ) -> ReadinessReading:
-    """The reading, with the record sets as the zones and this run's changes give them, and with the demand."""
+    """Returns `reading` with the demand and the clients' distribution added. That follows from the zones and this run's DNS
+    changes.
+    """
     application = next((one for one in context.policy.applications if one.name == name), None)
     if application is None:
         return reading

@@ -1,4 +1,7 @@
-"""Suspends and resumes CronJobs. Before a resume it looks at all other clusters, and carries their last time over (I53)."""
+"""Suspends and resumes CronJobs. A CronJob is `due` in a cluster where it exists and is not suspended.
+
+Before resuming a CronJob, checks all other clusters and copies their last schedule time (I53).
+"""
 
 import asyncio
 from datetime import datetime
@@ -19,7 +22,7 @@ from failover.model.verdict import SignalState
 
 POLL_S, READ_S = 0.5, 3.0
 SETTLE_S = 1.0
-"""So long the CronJob controller may act on what it saw before the suspension."""
+"""How long after a suspension the Kubernetes CronJob controller may still act on the earlier state."""
 
 
 class CronJobSteps:
@@ -55,7 +58,7 @@ class CronJobSteps:
             await self._resume(run, step, state)
 
     async def _suspend(self, run: Run, step: CronJobStep, state: CronJobState) -> None:
-        """An owed suspension rests on readings that may be outdated, and must not end the last schedule."""
+        """Suspends the CronJob. A deferred suspension may be based on outdated inventories, so it spares the last active CronJob."""
         if run.plan.run_kind is RunKind.SUSPENSION:
             others = await self._of_others(step)
             if not any(one is None or one.due for one, _ in others.values()):
@@ -152,7 +155,7 @@ class CronJobSteps:
     async def _read(
         self, cluster: ClusterName, ref: ObjectRef, *, with_jobs: bool = False
     ) -> CronJobState | TargetError:
-        """Its state, or why that cannot be read."""
+        """Returns the CronJob's state, or the read error."""
         observed, port = self._context.observed, self._context.ports.clusters.get(cluster)
         if port is None or cluster in observed.identity_mismatches:
             return TargetError(f"{cluster} is not open", target=cluster)

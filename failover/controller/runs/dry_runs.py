@@ -1,4 +1,4 @@
-"""Carries out the steps that try a cluster's remaining objects by dry run. Each is tried by a task of its own."""
+"""Validates a run's remaining objects for a cluster by server-side dry run. Each such step has its own task."""
 
 import asyncio
 import json
@@ -19,7 +19,7 @@ from failover.model.steps import DryRunStep, ObjectStep
 from failover.supervision import cancel_and_wait
 
 RETRY_S = 1.0
-"""Also the time that an API server gets to notice a new webhook."""
+"""The pause between attempts, and the time that an API server gets to notice a new webhook."""
 REFUSED_S = 3.0
 """How long a refusal may last before it counts: admission reads new definitions and service accounts from a cache."""
 WEBHOOKS_S = 120.0
@@ -36,7 +36,7 @@ class DryRuns:
         self._tries: dict[tuple[RunId, StepId], asyncio.Task[Refusal | None]] = {}
 
     def check(self, run: Run, step: DryRunStep) -> StepDone | StepFailed | None:
-        """The end of the step by the latest try; None while it goes on."""
+        """Returns the step's result from the latest dry run, or None while the step continues."""
         key = (run.id, step.id)
         tried = self._tries.get(key)
         if tried is not None and not tried.done():
@@ -103,7 +103,9 @@ class DryRuns:
 
 
 def _as_tried(step: ObjectStep, body: str, *, replaced: bool) -> tuple[WantedObject, str]:
-    """The successor of an object that is still there is tried under another name. A Service's ports and address would collide."""
+    """Returns the object to dry-run, renamed if it replaces an existing one. Not for Services: their ports and address would
+    collide.
+    """
     ref = step.object
     if replaced:
         name = f"{ref.name[:40].rstrip('-.')}-{digest(ref.name)[:6]}"

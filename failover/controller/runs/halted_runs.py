@@ -1,4 +1,4 @@
-"""Ends the halt of runs by itself: resumes those whose reason is over, and aborts those whose source serves again."""
+"""Handles halted runs automatically: resumes a run when the cause has passed, and aborts it when the failed cluster serves again."""
 
 from collections.abc import Callable
 
@@ -15,7 +15,7 @@ SERVES_AGAIN = frozenset({"still-serving", "stale-evidence"})
 
 
 async def resume_or_abort(context: Context, run: Run, *, may_resume: Callable[[], bool]) -> None:
-    """Does nothing for runs that are not halted. `may_resume`: not too soon after the last attempt."""
+    """Resumes or aborts a halted run where possible. `may_resume`: whether enough time has passed since the last attempt."""
     if run.state is not RunState.HALTED or run.halted is None:
         return
     situation = context.guard_context()

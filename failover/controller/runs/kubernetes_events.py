@@ -14,7 +14,7 @@ from failover.supervision import cancel_and_wait, start_task
 BACKLOG_MAX = 1000
 PAUSE_S = 0.02
 DELAY_S = 1.0
-"""Changes of the same run go first: they matter more than Events."""
+"""Delays Events so that the run's changes, which are more important, are sent first."""
 FLUSH_S = 5.0
 """How long a command that has ended waits for its Events."""
 

@@ -1,4 +1,4 @@
-"""What creating, changing and removing objects have in common: one round of steps in one cluster."""
+"""The base class for creating, changing and removing Kubernetes objects. A round is one batch of steps in one cluster."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
@@ -79,4 +79,4 @@ class ObjectRounds(ABC):
 
     @abstractmethod
     def _completed(self, run: Run, intent: Intent, effect: Effect) -> list[Entry]:
-        """What is known once a change was accepted."""
+        """Returns the journal entries for a change that the cluster has accepted."""

@@ -24,7 +24,7 @@ class ObjectSteps(ObjectRounds):
     async def _sort_out(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep], unsettled: set[StepId]
     ) -> tuple[Wanted, list[Entry]]:
-        """The object may be as it should be already, or the change is impossible."""
+        """Reads the objects, and separates the steps that need a change from those that are already done or impossible."""
         return self._compare(run, steps, await self._read(run, cluster, steps), unsettled)
 
     async def _read(

@@ -1,4 +1,4 @@
-"""Checks steps that wait for an object, such as a Job. Each is read by a task of its own: a silent cluster hides no other."""
+"""Checks steps that wait for an object, such as a Job. Reads run in separate tasks, so an unresponsive cluster blocks no other."""
 
 import asyncio
 
@@ -15,7 +15,7 @@ from failover.supervision import cancel_and_wait
 
 POLL_S = 0.5
 SETTLE_S = 5.0
-"""How long a controller gets to react to a change, where its status does not tell whether it has."""
+"""How long an object's controller gets to react to a change, if the object's status does not show whether it has."""
 READS_AT_ONCE = 8
 ReadinessByObject = dict[ObjectRef, Readiness]
 
@@ -32,7 +32,7 @@ class ObjectWaits:
         """For steps that wait for many objects: the reading under way in each cluster, and the last one."""
 
     def check(self, run: Run, step: WaitObjectStep) -> StepDone | StepFailed | None:
-        """The end of the step by the latest reading; None while it goes on."""
+        """Returns the step's result from the latest read, or None while the step still waits."""
         if step.assumed:
             return StepDone(step=step.id, note=f"{run.actor} says that it has succeeded")
         key = (run.id, step.id)
@@ -75,7 +75,7 @@ class ObjectWaits:
     async def _read_all(
         self, cluster: ClusterName, refs: list[ObjectRef], *, pause: bool
     ) -> ReadinessByObject:
-        """Many objects are read less often."""
+        """Reads the objects' readiness. The pause before the read grows with the number of objects."""
         await self._context.ports.clock.sleep(max(POLL_S, len(refs) / 50) if pause else 0.0)
         found: ReadinessByObject = {}
         for start in range(0, len(refs), READS_AT_ONCE):

@@ -1,7 +1,7 @@
-"""Reads workloads of clusters for the steps of runs: above all, how many replicas are ready.
+"""Reads workloads for the steps of runs, above all their ready replica counts.
 
-All steps share one cache and one back-off. A cluster that asks for a pause (429) or keeps us waiting is left alone as a whole;
-after any other error the same question is not repeated for a while.
+All steps share one cache and one back-off. After a 429 or a timeout, all reads of that cluster pause. After any other error,
+only the same query pauses.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ ANSWER_MAX_S = 30.0
 """How long other reads wait for an answer."""
 
 SHARED_S = 0.5
-"""Removals share readings of this age, if they were made after the removal became possible."""
+"""Removals share reads up to this age, if the read was made after the removal became possible."""
 
 BACK_OFF_MAX_S, PAUSE_MAX_S = 2.0, 60.0
 """The longest pause by our own back-off, and the longest that a cluster may ask for: a removal waits for two minutes at most."""
@@ -52,7 +52,7 @@ class WorkloadReading(NamedTuple):
 
 
 class WorkloadQuery(NamedTuple):
-    """What is asked of a cluster at once. Without `refs`: anything."""
+    """The workloads requested from a cluster in one read. Empty `refs` stands for every query to that cluster."""
 
     cluster: ClusterName
     refs: frozenset[WorkloadRef] = frozenset()
@@ -108,7 +108,7 @@ class ReadinessReader:
         return self._seen.get((cluster, ref), (float("-inf"), None))[0]
 
     def answered_mono(self, cluster: ClusterName) -> float:
-        """When the API server was last asked a question that it answered; -inf: never."""
+        """Returns when the last successful request to the API server was sent; -inf if never."""
         read = [asked for (name, _), (asked, _) in self._seen.items() if name == cluster]
         seen = self._context.observed.inventories.get(cluster)
         return max([*read, *([seen.taken_mono] if seen else [])], default=float("-inf"))
@@ -137,7 +137,7 @@ class ReadinessReader:
         return with_needs(self._context, run, application, reading)
 
     def as_last_read(self, run: Run, application: ApplicationName) -> ReadinessReading:
-        """The same by the latest readings, without a request: after a loss, clients wait for no API server."""
+        """Like `before_removal`, but from cached data, so that a failover never waits for an API server."""
         observed = self._context.observed
         rows = (
             row
@@ -164,7 +164,9 @@ class ReadinessReader:
     async def _read_serving(
         self, run: Run, cluster: ClusterName, refs: Sequence[WorkloadRef], max_age_s: float
     ) -> WorkloadReading:
-        """A reading of a cluster that clients may be left with; an error for one that does not serve or is another one."""
+        """Reads a cluster that may have to carry the clients. The result is an error if it does not serve or has the wrong
+        identity.
+        """
         ports, verdict = self._context.ports, self._context.judgement.of_cluster(cluster)
         error = ""
         if verdict is None or (not verdict.serves and has_endpoint(self._context.policy.fleet, cluster)):

@@ -1,5 +1,6 @@
-"""Changes DNS record sets and verifies them: reads the zone, sends one atomic change with the fence, asks every authoritative
-server.
+"""Carries out the DNS steps of runs.
+
+Each step reads the zone, sends one atomic change that includes the fence, and verifies it at every authoritative name server.
 """
 
 from collections.abc import Sequence
@@ -114,9 +115,9 @@ class RecordSteps:
     async def _shut_out(
         self, run: Run, step: ChangeRecordsStep, state: ZoneState, intent: Intent, note: str
     ) -> tuple[Intent | None, str]:
-        """Make sure that a change which has not landed, and will not be sent again, cannot land later: write a newer fence.
+        """Writes a newer fence, so that an abandoned change cannot be applied later: its sender may merely be suspended.
 
-        Its sender may only be suspended. Returns the intent to settle and a note; no intent while the outcome is unknown.
+        Returns the intent to settle and a note. The intent is None while the outcome is unknown.
         """
         epoch, standing = self._context.leadership.epoch, state.fence(step.application)
         held = [item for change in step.changes if (item := state.find(*_key(change))) is not None]
@@ -148,9 +149,9 @@ class RecordSteps:
         return intent, f"{note}; no newer fence could be written: {effect.detail}"
 
     def _just_read(self, run: Run, step: ChangeRecordsStep) -> ZoneState | None:
-        """After a loss, the first attempt builds on the reading that the plan was made from: clients wait for no second one.
+        """Returns the zone state used for planning, if a failover's first attempt can reuse it. That spares clients a second read.
 
-        The change compares before it writes, so an edit since then is a conflict, and the next attempt reads the zone.
+        The change is a compare-and-swap, so any edit since then causes a conflict, and the next attempt reads the zone.
         """
         state = self._context.observed.zones_since_changes().get(step.zone)
         if state is None or run.steps[step.id].attempts or not run.plan.run_kind.answers_loss:
@@ -192,9 +193,9 @@ class RecordSteps:
                 )
 
     async def _readiness(self, run: Run, step: ChangeRecordsStep) -> ReadinessReading:
-        """Ready replicas in the clusters that stay, where clients leave one that still serves.
+        """Returns the ready replicas in the remaining clusters, when traffic leaves a cluster that still serves.
 
-        The reading does not expire: the source keeps running for now.
+        The result does not expire, because the source cluster keeps running for now.
         """
         removes = any(
             one.before and set(one.before.answered) - set(one.after.answered) for one in step.changes
@@ -313,7 +314,7 @@ class RecordSteps:
             await context.ports.clock.sleep(ANSWERED_EVERY_S if answered else VERIFY_EVERY_S)
 
     async def _fallbacks(self, run: Run, step: ChangeRecordsStep) -> tuple[Fallback, ...]:
-        """The members that the step has switched off, and with which name servers still answer, or may."""
+        """Returns the routing records that the step disabled but that name servers still serve, or may still serve."""
         left = {
             (one.after.name, value)
             for one in step.changes
@@ -356,7 +357,7 @@ class RecordSteps:
 
 
 def _completed(intent: Intent, effect: Effect) -> list[Entry]:
-    """An acknowledged change is not done yet: it is verified next."""
+    """Returns no entries, because an acknowledged DNS change must still be verified."""
     del intent, effect
     return []
 
@@ -454,7 +455,7 @@ def _stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
 
 
 def _half_made(change: RecordChange, found: RecordSet | None) -> bool:
-    """Whether each member is as before or as after the change. A switch may take one call for each, and fail between two."""
+    """Whether each pool or routing control is in its old or new state. A provider may need a call for each, and fail between two."""
     before, after = change.before, change.after
     if (
         before is None

@@ -1,4 +1,4 @@
-"""Repeats the plan's proof right before a deletion: the cluster and the manifests may have changed since."""
+"""Repeats the plan's safety checks right before deleting objects, because the cluster and the manifests may have changed."""
 
 from collections.abc import Mapping, Sequence
 
@@ -81,7 +81,9 @@ async def _data(
 async def _operators(
     context: Context, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep]
 ) -> Obstacles:
-    """Keeps workloads while finalizers hold custom resources whose owners this run has deleted: one of them may be the operator."""
+    """Delays deleting workloads while finalizers hold custom resources whose owners this run deleted: a workload may be their
+    operator.
+    """
     if not steps:
         return {}
     rows = [row for part in run.plan.applications for row in part.objects if row.cluster == cluster]
@@ -109,7 +111,10 @@ async def _containers(
 
 
 def _in_the_way(run: Run, step: ObjectStep, listing: Listing, going: set[str]) -> Refusal | Hold | None:
-    """Orphans are left to the garbage collector, unless they are proven to be ours and no finalizer can hold them."""
+    """Returns why a namespace or CRD cannot be deleted now, or None.
+
+    Waits for the garbage collector to remove orphans, unless they are provably managed by failover and have no finalizer.
+    """
     with_data = "data" in run.plan.overrides
     if why := why_it_stays(listing, going, with_data=with_data):
         sentence = f"{step.object} in {step.cluster} stays, because {why}"
