@@ -1,4 +1,4 @@
-"""A document as plain data that remembers where each of its parts stands in the file."""
+"""Holds a YAML document as plain data, "marked" with each value's position ("spot") so that errors can name line and column."""
 
 import re
 from bisect import bisect_right
@@ -11,25 +11,26 @@ from failover.model.reasons import Problem
 
 Path_ = tuple[str | int, ...]
 Spot = tuple[int, int, "dict[str, Spot] | list[Spot] | None"]
-"""Where a value begins in the text, where its key does (the same outside mappings), and the spots of its parts."""
+"""The text offsets of a value and of its key (equal outside mappings), and the spots of its children."""
 
 _BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
 
 
 class Source:
-    """The text of a file, and the places in it."""
+    """The text of a file, with conversion from character offsets to lines and columns."""
 
     def __init__(self, file: str, text: str = "") -> None:
         self.file, self.text = file, text
         self.elsewhere = False
-        """The files that it names are on another machine, so no check opens them."""
+        """True if the files that this source refers to are on another machine, so checks must not open them."""
         self.pushed = False
-        """It came in a bundle, and has no folder around it."""
+        """True if this source came in a pushed bundle and has no folder on disk."""
 
     @cached_property
     def folder(self) -> Path:
-        """The folder that relative paths in the file start from: where a link leads, but not into the versions of a mounted
-        ConfigMap, which go with the next change.
+        """The base folder for the file's relative paths.
+
+        Follows symlinks, except into a mounted ConfigMap's versioned folder, which disappears at the next update.
         """
         path = Path(self.file)
         if path.is_symlink() and path.readlink().parts[0] == "..data":
@@ -60,10 +61,10 @@ def _part(spot: Spot, name: str | int) -> Spot | None:
 
 @dataclass(slots=True)
 class Marked:
-    """One document as plain data. `spot`: where it stands in its source; None if it could not be read.
+    """One document as plain data. `spot` is its position in the source, or None if it was unreadable.
 
-    `holes`: refused values, read as nothing. `partial`: mappings with refused parts. Problems that only follow from
-    these are not reported again (`echoes`). A document that could not be read at all is one hole.
+    `holes`: paths of rejected values, which are read as empty. `partial`: mappings with rejected entries. `echoes`: follow-on
+    problems of these, which are not reported. An entirely unreadable document is a single hole.
     """
 
     source: Source
@@ -121,7 +122,7 @@ def value_at(value: Any, *path: str) -> Any:
 
 
 def dotted(path: Path_) -> str:
-    """`spec.vantages[2].name`."""
+    """Formats a path, for example as `spec.vantages[2].name`."""
     text = ""
     for part in path:
         text += f"[{part}]" if isinstance(part, int) else f".{part}" if text else part

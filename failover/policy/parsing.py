@@ -1,4 +1,4 @@
-"""Turns the data of one document into its model, or into problems with their places."""
+"""Validates one policy document against its model, and reports problems with their file, line and column."""
 
 import re
 from copy import deepcopy
@@ -15,11 +15,11 @@ from failover.policy.fields import PATTERN_WORDS, SHOWN_MAX, closest, shown
 from failover.policy.marked import Marked, Path_
 
 PROBLEMS_MAX = 100
-"""Of one document; who sees that many begins with the first."""
+"""The most problems reported for one document, because a longer list would not help."""
 
 
 def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
-    """The document, also where single fields had to be taken out of it, and everything that is wrong with it."""
+    """Returns the parsed document, or None, and all its problems. The document may lack fields that were invalid."""
     data = marked.data
     if not isinstance(data, dict):
         sentence = "a document is a mapping with apiVersion, kind, metadata and spec"
@@ -47,9 +47,7 @@ def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
 
 
 def _repaired(marked: Marked, kind: str, found: list[ErrorDetails]) -> Parsed | None:
-    """The document without the single fields that are wrong, so that the rest of it is checked as well; None where that
-    would take away what it cannot do without.
-    """
+    """Returns the document without its invalid fields, so the rest can be checked. None if a required field would be missing."""
     data, taken = deepcopy(marked.data), set()
     for item in found:
         *above, last = item["loc"]
@@ -112,7 +110,7 @@ _NUMBER = re.compile(r"[-+]?[0-9]+([.,][0-9]+)?")
 
 
 def _meant(error: str, value: Any) -> str:
-    """`; write true`: how the value is written that was probably meant; "" where that is not known."""
+    """Returns a hint with the probably intended value, such as `; write true` for `yes`, or "" if there is none."""
     if isinstance(value, str) and error == "bool_type":
         word = value.strip().lower()
         found = _BOOLEANS.get(word, word if word in ("true", "false") else "")

@@ -1,4 +1,4 @@
-"""Several files in one text, as in KUBECONFIG."""
+"""Splits a colon-separated list of file paths, as in KUBECONFIG."""
 
 import re
 
@@ -6,5 +6,5 @@ _SEPARATOR = re.compile(r":(?=[/~.])")
 
 
 def files_of(text: str) -> tuple[str, ...]:
-    """The files that a text names. The colons of an ARN, which names many a kubeconfig, separate nothing."""
+    """Returns the paths in the list. Colons inside an ARN are not separators, because kubeconfigs are often named after ARNs."""
     return tuple(_SEPARATOR.split(text))

@@ -33,14 +33,14 @@ def clusters_of(index: FleetIndex, document: PlacementDocument) -> Iterable[Clus
 
 
 def excluded(index: FleetIndex, document: WorkloadDocument) -> frozenset[ClusterName]:
-    """Clusters that never run it."""
+    """Returns the clusters that the workload's `exclude` rules out."""
     return frozenset(
         entry.name for text in document.exclude for entry in index.clusters_in(index.named(text))
     )
 
 
 def placed_of(index: FleetIndex, document: WorkloadDocument) -> Placed:
-    """One rule a cluster: the first entry that names it counts."""
+    """Returns one placement rule per cluster. The first entry that selects a cluster wins."""
     key = (
         tuple(document.exclude),
         *((*_selector(one), one.weight, one.min, one.max, one.group) for one in document.placement),
@@ -138,14 +138,14 @@ def requests_of(amounts: Mapping[str, Decimal]) -> Resources | None:
 
 
 def assumed_of(amounts: Mapping[str, Decimal]) -> Resources | None:
-    """Room that is taken for granted."""
+    """Converts `assumedFree`, the capacity that a cluster is assumed to have available. None if unset."""
     if not amounts:
         return None
     return Resources.of({name: smallest_units(name, value) for name, value in amounts.items()})
 
 
 def inherited(levels: Iterable[Mapping[str, object]]) -> tuple[tuple[str, object], ...]:
-    """Facts of a cluster: what is said nearest to it counts. `levels`: widest first."""
+    """Merges settings from a cluster's domains. `levels` goes from widest to narrowest, and the narrowest wins."""
     merged: dict[str, object] = {}
     for level in levels:
         merged |= level
@@ -153,7 +153,7 @@ def inherited(levels: Iterable[Mapping[str, object]]) -> tuple[tuple[str, object
 
 
 def window_of(index: FleetIndex, document: WindowDocument) -> Window:
-    """The window with its domains as clusters; what is said of the smaller domain counts."""
+    """Returns the time window with its domains expanded to clusters. Where domains overlap, the smaller domain wins."""
     return Window(
         name=document.name,
         cron=document.cron,

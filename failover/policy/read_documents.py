@@ -67,7 +67,7 @@ class ReadDocuments:
             getattr(self, name).extend(getattr(found, name))
 
     def _beside(self, path: Path, text: str) -> "ReadDocuments":
-        """The documents of one more file by themselves."""
+        """Parses one file into a separate `ReadDocuments`."""
         found = ReadDocuments(sure=self.sure)
         documents, wrong = read_text(str(path), text)
         own = [marked for marked in documents if not found.leaves_out(marked, sure=path.suffix in SURE)]
@@ -124,7 +124,7 @@ class ReadDocuments:
         return files
 
     def leaves_out(self, marked: Marked, *, sure: bool) -> bool:
-        """The document belongs to another program, or stands in a `.yaml` file as well."""
+        """Whether to skip a document, because it belongs to another program or duplicates a document in a `.yaml` file."""
         if other := _other_program(marked):
             self.left_out.append(LeftOut(file=marked.file, line=marked.place(())[0], reason=other))
             return True

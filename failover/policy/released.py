@@ -1,6 +1,6 @@
-"""Completes a policy with the released manifests: their workloads, and the defaults that follow from them.
+"""Adds the workloads of the deployed ("released") manifests to a policy, with the defaults derived from those manifests.
 
-An incident moves what was deployed, whatever lies in the folder now and whether or not that can be read or rendered.
+A failover therefore moves the deployed workloads, even if the manifests folder has changed or cannot be read or rendered.
 """
 
 from collections.abc import Collection, Iterable
@@ -25,7 +25,10 @@ def with_releases(policy: Policy, releases: Iterable[Release]) -> Policy:
 
 
 def _with_release(application: Application, release: Release, named: Collection[WorkloadRef]) -> Application:
-    """`named`: the workloads of all applications. One that has moved to another application stays there."""
+    """Adds a release's workloads to its application, except those that have moved to another application.
+
+    `named`: the workloads of all applications.
+    """
     items = release.workloads
     unnamed = [_unnamed(application, ref) for ref in items if ref not in named and application.placement]
     predates = not release.knows_together and not application.together_said
@@ -54,7 +57,7 @@ def _unnamed(application: Application, ref: WorkloadRef) -> Workload:
 
 
 def default_mode(replicas: int | None, traits: Traits, *, several: bool) -> ReplicaMode:
-    """`several`: its manifests have other workloads too."""
+    """Returns EACH if the manifest omits `replicas`, or has 1 replica and is one of `several` workloads. Otherwise DIVIDED."""
     return (
         ReplicaMode.EACH if traits.replicas_left_out or (several and replicas == 1) else ReplicaMode.DIVIDED
     )

@@ -1,4 +1,4 @@
-"""What a text without quotes means: YAML 1.2 in policies, what `kubectl` makes of it in Kubernetes manifests."""
+"""Interprets unquoted YAML scalars: by YAML 1.2 in policies, and as `kubectl` does in Kubernetes manifests."""
 
 import math
 import re
@@ -19,7 +19,7 @@ _WORDS = {
 
 
 def plain_value(text: str) -> Any:
-    """YAML 1.2 core: `true`, `false`, `null` and decimal numbers; `no`, `on`, `017`, `12:30` stay what they look like."""
+    """Converts `true`, `false`, `null` and decimal numbers (YAML 1.2 core). `no`, `on`, `017` and `12:30` stay strings."""
     return text if len(text) > NUMBER_LENGTH_MAX else _plain_value(text)
 
 

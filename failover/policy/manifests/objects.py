@@ -1,4 +1,7 @@
-"""Turns a written object into a reference and a body, and refuses what would not be one object in each cluster."""
+"""Validates an object from a manifest file and converts it to a reference and a JSON body.
+
+Rejects objects that would not map to exactly one object in each cluster.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -18,7 +21,7 @@ from failover.policy.manifests.reading import Written
 from failover.policy.marked import Path_
 
 BYTES_MAX = 1024 * 1024
-"""Of one object; etcd takes little more."""
+"""The maximum size of one object. The limit of etcd is only slightly higher."""
 
 _WARNED = {
     (
@@ -43,7 +46,7 @@ _TEXTS: tuple[tuple[str, Path_], ...] = (
     ("Secret", ("data",)),
     ("Secret", ("stringData",)),
 )
-"""Mappings that hold texts only, and of which kind ("": of all). The server's own answer does not name the field."""
+"""(kind, path) of mappings that allow only strings; "" means every kind. The API server's error would not name the field."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -114,7 +117,7 @@ def body_of(data: dict[str, Any], *, workload: WorkloadRef | None) -> str:
 def _has_namespace(
     group: str, kind: str, scopes: Mapping[tuple[str, str], bool], *, usual: bool | None = None
 ) -> bool | None:
-    """`usual`: the answer for a kind that only the server knows."""
+    """Whether a kind is namespaced. Returns `usual` for a kind that only the API server knows."""
     known = KINDS.get(kind)
     if known is not None and known.group == group:
         return known.namespaced

@@ -13,7 +13,7 @@ _CREATED_IF_MISSING = (("metadata", "annotations"), ("metadata", "labels"))
 
 
 class PathNotFound(ValueError):
-    """The path leads nowhere in this object, or where no override may."""
+    """The path does not exist in this object, or an override may not change it."""
 
 
 def parts_of(path: str) -> list[str]:

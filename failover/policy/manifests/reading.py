@@ -1,4 +1,4 @@
-"""Reads the objects of manifest files and of rendered output, with the place of each; a `List` holds objects of their own."""
+"""Reads Kubernetes objects and their source positions from manifest files and rendered output. Expands a `List` into its items."""
 
 import re
 from collections.abc import Iterator
@@ -15,21 +15,21 @@ from failover.policy.text import odd_space_warning, odd_spaces, with_plain_space
 
 OBJECTS_MAX = 1000
 PROBLEMS_MAX = 100
-"""Of one application; who sees that many begins with the first."""
+"""Reading stops after this many problems in one application, because a longer list would not help."""
 READ_MAX = 10 * OBJECTS_MAX
 """Reading stops at so many objects. An export holds many that are left out."""
 NOT_RENDERED = "is a template ({{ … }}): name the folder of its Chart.yaml in `manifests`, or render it first"
 _OF_TOOLS = frozenset({"skaffold", "kind.x-k8s.io", "k3d.io", "kpt.dev", "backstage.io", "eksctl.io"})
-"""Groups of files that look like objects, and configure a program instead."""
+"""API groups of tool configuration files that only look like Kubernetes objects."""
 _HELM = re.compile(r"\{\{-?\s*(\.(Values|Release|Chart|Capabilities|Template|Files)\b|include\s)")
-"""Other texts in braces are values: Prometheus, Grafana and Argo have templates of their own, which belong into objects."""
+"""Matches only Helm's template syntax, because Prometheus, Grafana and Argo templates are valid values in objects."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Written:
-    """One object as it stands in a file. `at`: the path to it in its document.
+    """One object as written in a file. `at` is its path within the YAML document.
 
-    `origin`: the template or kustomization that it was rendered from; the lines of the output say nothing about that file.
+    `origin` is the template or kustomization that it was rendered from. Line numbers of the output do not apply to that file.
     """
 
     marked: Marked
@@ -53,20 +53,20 @@ class Written:
 
     @property
     def place(self) -> str:
-        """`web/nginx.yaml:12`."""
+        """The object's source position, such as `web/nginx.yaml:12`."""
         return self.origin or f"{self.marked.file}:{self.marked.place(self.at)[0]}"
 
 
 @dataclass(slots=True)
 class FileObjects:
-    """What some files hold, and what is wrong with them."""
+    """The objects, problems and warnings found in a set of files."""
 
     objects: list[Written] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
     warnings: list[Problem] = field(default_factory=list)
 
     def is_full(self) -> bool:
-        """Whether reading on would tell nobody anything."""
+        """Whether reading should stop because there are too many problems or objects."""
         return len(self.problems) >= PROBLEMS_MAX or len(self.objects) > READ_MAX
 
     def output(self, origin: str, text: str) -> None:

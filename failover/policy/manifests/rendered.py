@@ -25,7 +25,7 @@ _SOURCE = re.compile(r"\A\s*# Source: [^/\n]+/(.+?)\r?$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rendering:
-    """`reading`: None where the renderer has put the folder off. `watched`: the paths whose change may give another result."""
+    """A rendering result. `reading` is None if rendering was postponed. `watched` lists the paths that can affect the result."""
 
     reading: FileObjects | None
     watched: tuple[Path, ...]
@@ -66,7 +66,7 @@ def read_rendered(item: Parsed, marker: Path, root: Path, render: Render) -> Ren
 
 
 def _as_spelled(problem: Problem, folders: list[Path]) -> Problem:
-    """Names the file as the policy folder was named, like all other problems."""
+    """Rewrites a problem's resolved path to match how the user gave the policy folder, as in all other problems."""
     path = Path(problem.file)
     above = next((one for one in folders if path.is_relative_to(one.resolve())), None)
     return problem if above is None else replace(problem, file=str(above / path.relative_to(above.resolve())))

@@ -1,4 +1,4 @@
-"""Finds the replicas of a workload over all clusters: its own number, Kubernetes' 1, or none where an autoscaler decides."""
+"""Determines a workload's fleet-wide replica count: the manifest's value, the default of 1, or None if an autoscaler decides."""
 
 from collections.abc import Iterable, Iterator
 
@@ -28,9 +28,9 @@ def _targets(read: Read) -> Iterator[WorkloadRef]:
 
 
 def replicas_of(read: Read, scaled: dict[WorkloadRef, Read]) -> tuple[int | None, list[Problem]]:
-    """The number, None where an autoscaler owns it or the object has no replicas to divide; and what is wrong with it.
+    """Returns the replica count and any problems. The count is None if an autoscaler owns it or the object is not a workload.
 
-    `replicas: 0` also stops an autoscaled workload, unless its autoscaler scales from zero: there 0 is the usual first number.
+    `replicas: 0` also stops an autoscaled workload, unless the autoscaler scales from zero, where 0 is the usual initial count.
     """
     if (workload := read.ref.workload) is None:
         return None, []
@@ -60,7 +60,10 @@ def _scales_from_zero(autoscaler: Read) -> bool:
 
 
 def _of_other_field(read: Read, workload: WorkloadRef) -> Iterator[Problem]:
-    """A named kind without its field may keep its replicas in another. A deploy would set those to 1."""
+    """Reports a custom workload that lacks its replicas field but has other integer fields.
+
+    The replica count may be in one of those fields, and a deploy would set it to 1.
+    """
     spec, field = read.written.get("spec"), workload.api.field
     numbers = (
         [str(key) for key, value in spec.items() if type(value) is int] if isinstance(spec, dict) else []

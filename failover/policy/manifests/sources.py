@@ -1,4 +1,4 @@
-"""The order to render a Helm chart or a Kustomize folder, its answer, and the files that it depends on."""
+"""Defines the request ("order") to render a Helm chart or Kustomize folder and its result, and lists the source files."""
 
 import hashlib
 import os
@@ -13,7 +13,7 @@ from failover.policy.files import CHART, KUSTOMIZATIONS
 
 FILES_MAX = 20_000
 BYTES_MAX = 256 * 1024 * 1024
-"""Of a chart, or of a Kustomize folder with its bases."""
+"""The maximum total size of a chart, or of a Kustomize folder with its bases."""
 
 
 class RenderTool(StrEnum):
@@ -43,9 +43,9 @@ class RenderOrder:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rendered:
-    """The output of a renderer. `again`: that of a second run, where it differs.
+    """The output of Helm or Kustomize. `again`: the output of a second run, if different.
 
-    `failure`: why there is no output, with the remedy. `complaint`: the program's own words, which may quote secret values.
+    `failure`: why there is no output, with the remedy. `complaint`: the tool's raw error output, which may quote secret values.
     """
 
     text: str = ""
@@ -55,7 +55,7 @@ class Rendered:
 
 
 Render = Callable[[RenderOrder], Rendered | None]
-"""Renders a folder. None: not now."""
+"""Renders a folder, or returns None to postpone the rendering."""
 
 
 def marker_of(folder: Path) -> Path | None:
@@ -83,7 +83,7 @@ class Sources:
                 break
 
     def digest(self) -> str:
-        """Names the files and their contents, however their folders were spelled. "" if one cannot be read."""
+        """Returns a hash of the files' absolute paths and contents, or "" if a file cannot be read."""
         made = hashlib.sha256()
         try:
             for path in self.files:
@@ -116,7 +116,7 @@ class Sources:
                 self.problems.append(Problem(file=str(folder / name), sentence=sentence))
 
     def _take(self, path: Path) -> str:
-        """Takes in a file or a folder, or says why not."""
+        """Adds a file or folder. Returns an error message, or "" on success."""
         try:
             if path.is_symlink() and not path.resolve(strict=True).is_relative_to(self._root):
                 return f"is a link that leads out of {self._root}: copy what it leads to"

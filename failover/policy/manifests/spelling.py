@@ -54,7 +54,7 @@ def _of_object(written: Written, known: BuiltInKinds) -> Iterator[Problem]:
 
 
 def _is_mistyped(group: str, built_in: str) -> bool:
-    """The group of a custom resource has a dot."""
+    """Whether `group` looks like a typo for `built_in`. A group without a dot cannot belong to a custom resource."""
     return "." not in group or SequenceMatcher(None, group[:120], built_in).ratio() >= GROUP_LIKENESS
 
 

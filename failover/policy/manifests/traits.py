@@ -1,4 +1,7 @@
-"""Reads the facts about workloads that planning needs, and warns of a single writer that binds its application to one cluster."""
+"""Extracts the workload properties ("traits") that the planner needs from manifests, such as whether a Service selects the pods.
+
+Also warns if a single writer ties its whole application to one cluster.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

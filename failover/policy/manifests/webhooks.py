@@ -19,7 +19,7 @@ Objects = Mapping[ObjectRef, Read]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Webhooks:
-    """`serves`: the registrations that call each server."""
+    """Each object's role in serving webhooks. `serves` maps a server to the webhook configurations and APIServices that call it."""
 
     roles: Mapping[ObjectRef, WebhookRole]
     serves: Mapping[ObjectRef, tuple[ObjectRef, ...]]

@@ -1,4 +1,7 @@
-"""Decides which objects of the manifests are workloads, where their kind alone does not say it."""
+"""Decides which objects are workloads when the kind alone is not enough: custom resources, and "holders".
+
+A holder only provides the pod template of an Argo Rollout, through `workloadRef`.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -13,7 +16,7 @@ Objects = Mapping[ObjectRef, Read]
 
 
 def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, Read], list[Problem]]:
-    """The objects, whose references tell the kinds that `workloads` names, and the holders of a Rollout's template."""
+    """Returns the objects and any problems, after marking custom kinds listed under `workloads` and Rollout template holders."""
     named = {object_of(ref): ref for one in item.document.spec.workloads for ref in refs_of(one)}
     holders = {holder: read for read in objects.values() if (holder := template_holder(read)) is not None}
     found, problems = {}, list[Problem]()
@@ -40,7 +43,7 @@ def template_holder(read: Read) -> ObjectRef | None:
 
 
 def template_of(workload: Read, objects: Objects) -> Read:
-    """The object with the template of a workload's pods: itself, unless it names another of these."""
+    """Returns the object with a workload's pod template: its `workloadRef` target if among `objects`, else the workload itself."""
     holder = template_holder(workload)
     return workload if holder is None else objects.get(holder, workload)
 
