@@ -1,4 +1,4 @@
-"""The Cluster port over one API server: inventory, scaling, objects, the fence ConfigMap and Events."""
+"""Implements the `Cluster` interface for one Kubernetes API server: inventory, scaling, objects, the fence ConfigMap and Events."""
 
 import json
 from collections.abc import Callable, Sequence
@@ -68,9 +68,9 @@ MERGE = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
 TIME = "%Y-%m-%dT%H:%M:%SZ"
 NEW_S = 60.0
-"""So long a workload counts as just created."""
+"""How long a workload counts as newly created."""
 SCALES_MAX = 4
-"""How often one scale is sent while only the workload's status moves."""
+"""Maximum attempts of a scale request whose conflicts come only from status updates."""
 NOT_ENDED = quote("status.phase!=Succeeded,status.phase!=Failed")
 
 
@@ -92,7 +92,7 @@ class KubeCluster:
         self.name = name
         self.config = config
         self.fenced = False
-        """Whether its admission policy refuses earlier leaders, by our policy."""
+        """Whether the failover policy says that this cluster has an admission policy that rejects former leaders."""
         self._clock = clock
         self._transport = Transport(config, clock)
         self._reader = Reader(self._transport)
@@ -120,7 +120,7 @@ class KubeCluster:
 
     @property
     def connection(self) -> Connection:
-        """The way to its API server: address, path, proxy and identity."""
+        """The connection to the API server: address, path, proxy and identity."""
         return self._transport.connection
 
     @property
@@ -171,7 +171,7 @@ class KubeCluster:
         return await self._complete(await self._reader.workloads(workloads))
 
     async def _complete(self, states: Sequence[WorkloadState]) -> tuple[WorkloadState, ...]:
-        """The states with what their volume claims say. They are kept for the answers to scale requests."""
+        """Adds volume claim information to the states, and caches them for the results of scale requests."""
         states = await self._claims.judge(states)
         self._seen.update({state.ref: state for state in states})
         return tuple(states)
@@ -219,19 +219,19 @@ class KubeCluster:
         return replace(state, scheduling=self._pools.for_new(template, state.ref.namespace, wanted.requests))
 
     async def read_applied_secret(self, owned: OwnedObject, api_version: str) -> str | None:
-        """The body of a Secret as it was applied last; None if it is not so any more."""
+        """The body of a Secret as last applied; None if the Secret has changed since."""
         return await self._objects.read_applied_secret(owned, api_version)
 
     async def find_objects(self, owned: Sequence[OwnedObject]) -> tuple[ObjectState, ...]:
-        """What stands there of these objects."""
+        """The current state of these objects in the cluster."""
         return await self._remover.find(owned)
 
     async def readiness_of(self, owned: OwnedObject) -> Readiness:
-        """How far an object is, or how a Job ended."""
+        """The readiness of an object, or the outcome of a Job."""
         return await read_readiness(self._transport, self._objects.discovery, owned, self.connection.lines)
 
     async def contents_of(self, refs: Sequence[ObjectRef], only: str = "") -> tuple[Listing, ...]:
-        """The objects that would go with each of these namespaces and definitions."""
+        """The objects that would be deleted with each of these namespaces and CRDs."""
         return await self._remover.contents(refs, only)
 
     async def fence_holds(self, workload: WorkloadRef) -> bool | None:
@@ -242,7 +242,7 @@ class KubeCluster:
     async def check_rights(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[RightProblem, ...]:
-        """Every right that a failover needs and this cluster does not grant."""
+        """Every permission that a failover needs and this cluster does not grant."""
         found = await check_rights(
             self._transport, self._reader, self._clock, self.name, workloads, fence=fence
         )
@@ -315,10 +315,10 @@ class KubeCluster:
         return after_scale(change, answer, self._seen.get(change.workload), permit.field_manager)
 
     def _created_lately(self, workload: WorkloadRef) -> str:
-        """The UID of a workload that gets its first replicas moments after we created it; "" for all others.
+        """The UID of a workload that this process has just created and now scales for the first time; otherwise "".
 
-        Its number and UID are condition enough: the fence refuses earlier leaders. Not so for a single writer, of which a late
-        request could start a second one.
+        The replica count and UID then suffice as preconditions, because the fence rejects former leaders. Single writers are
+        excluded: a delayed request could start a second instance.
         """
         uid, at = self._created.pop(workload, ("", 0.0))
         seen = self._seen.get(workload)
@@ -340,7 +340,9 @@ class KubeCluster:
         return now.resource_version if (now.wanted, now.managers) == before else ""
 
     async def _scale_autoscaler(self, permit: Permit, change: ScaleChange) -> WorkloadState:
-        """Set only what the plan names: a field that we write would be ours in the eyes of its owner's next apply."""
+        """Sets only the limits that the plan names. failover would own any other field it wrote, and conflict with the owner's
+        next apply.
+        """
         path = path_of_autoscaler(change.workload.namespace, change.autoscaler)
         least, most = limit_fields(change.autoscaler)
         limits = {least: change.after}
@@ -367,7 +369,7 @@ class KubeCluster:
         return applied
 
     async def remove_object(self, permit: Permit, change: ObjectChange) -> str:
-        """Delete one object, or let go of it."""
+        """Deletes one object, or stops managing it."""
         await self._identify(permit, change.cluster_uid)
         if (workload := change.object.workload) is not None:
             self._created.pop(workload, None)

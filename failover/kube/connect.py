@@ -1,5 +1,6 @@
-"""Opens the clusters of a policy, and tells what will soon go wrong with the way to them. A cluster with an unreadable
-kubeconfig is reported and left out: unknown, never down.
+"""Opens a client for each cluster of a policy, and warns of access problems such as expiring credentials.
+
+A cluster with an unreadable kubeconfig is reported and left out. It counts as unknown, never as down.
 """
 
 from collections import defaultdict
@@ -20,7 +21,7 @@ if TYPE_CHECKING:  # the SDK is imported when a cluster is opened, not before
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AccessWarning:
-    """Something about the way to a cluster that works now, and needs a person all the same."""
+    """A cluster's access works now, but needs a person's attention."""
 
     code: str
     cluster: ClusterName
@@ -66,8 +67,8 @@ def open_clusters(
 def access_warnings(
     clusters: Mapping[ClusterName, "KubeCluster"], problems: Mapping[ClusterName, str], at: datetime
 ) -> Iterator[AccessWarning]:
-    """What is wrong with clusters that are open: an old kubeconfig in use, credentials that end soon, one API server under
-    two names.
+    """Warnings about open clusters: an outdated kubeconfig still in use, credentials that expire soon, or one API server under two
+    cluster names.
     """
     places = defaultdict(list)
     for name, cluster in clusters.items():
@@ -91,7 +92,7 @@ def access_warnings(
 
 
 def _first_to_end(name: ClusterName, cluster: "KubeCluster", at: datetime) -> Iterator[AccessWarning]:
-    """Of the cluster's CA and the credentials in its kubeconfig, the most urgent one."""
+    """The most urgent expiry warning among the cluster's CA and the credentials in its kubeconfig."""
     from failover.kube.connection.certificates import authority_lifetime
     from failover.kube.connection.credentials import lifetimes
 

@@ -1,1 +1,1 @@
-"""The way to one API server: kubeconfigs, credentials, proxies, requests and their errors. It knows no workloads."""
+"""Connects to one API server: kubeconfigs, credentials, proxies, requests and their errors. Has no knowledge of workloads."""

@@ -1,6 +1,6 @@
-"""Certificates and keys of a kubeconfig, as files hold them: with comments, in any encoding with a mark, wrapped.
+"""Parses the certificates and keys of a kubeconfig, tolerating comments, wrapped lines and encodings with a byte order mark.
 
-Clusters with the same certificates share a TLS context: a hundred default ones would take 196 MB.
+Clusters with the same certificates share a TLS context: a hundred default contexts would take 196 MB.
 """
 
 import contextlib
@@ -44,7 +44,9 @@ def authorities(data: bytes) -> str:
 
 @lru_cache(maxsize=2048)
 def authority_lifetime(ca_pem: str) -> Lifetime | None:
-    """Of the longest-lived certificate of a bundle, because an old CA stays in it during a rotation. None if that is unknown."""
+    """The lifetime of the bundle's last certificate to expire, or None if unknown. Others are ignored, because an old CA stays in
+    the bundle during a rotation.
+    """
     from cryptography.x509 import load_pem_x509_certificates
 
     try:
@@ -61,7 +63,7 @@ def _load(blocks: list[str]) -> None:
 
 
 def _is_usable(block: str) -> bool:
-    """A bundle with one broken certificate serves with the others."""
+    """Whether a certificate loads. A bundle with a broken certificate is still usable without it."""
     with contextlib.suppress(ssl.SSLError):
         _load([block])
         return True

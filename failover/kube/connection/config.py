@@ -40,7 +40,7 @@ class ExecPlugin:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Impersonation:
-    """Whose rights are used instead of our own: the fields `as`, `as-uid`, `as-groups` and `as-user-extra`."""
+    """The identity to impersonate: the fields `as`, `as-uid`, `as-groups` and `as-user-extra`."""
 
     user: str
     uid: str = ""
@@ -50,7 +50,7 @@ class Impersonation:
 
 @dataclass(frozen=True, slots=True)
 class Lifetime:
-    """How long a credential that stands in a kubeconfig is valid, in Unix time."""
+    """The validity period of a kubeconfig credential, in Unix time."""
 
     what: str
     begins: float

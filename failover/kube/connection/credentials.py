@@ -18,7 +18,7 @@ from failover.secret_files import bearer_token
 
 FILE_EVERY_S = 30.0
 FAILED_FOR_S = 10.0
-"""A plugin that failed, or whose credential was refused, rests for so long: each start costs about a second of CPU."""
+"""The wait before running a plugin again after it failed or its credential was refused. Each run costs about a second of CPU."""
 IN_NAMES = frozenset("!#$&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz")
 
 
@@ -45,9 +45,9 @@ class Credentials:
         self._renewing: asyncio.Task[None] | None = None
 
     async def identity(self) -> RequestIdentity:
-        """Raises LocalFault if there is no valid credential now.
+        """The identity for a request, renewed if due. Raises LocalFault if there is no valid credential.
 
-        A caller that gives up does not stop a slow plugin: the next one gets what it says.
+        Cancelling the call does not stop a slow plugin: the next caller gets the result.
         """
         if self._unix() >= self._renew_at:
             if self._renewing is None:
@@ -72,7 +72,7 @@ class Credentials:
         return True
 
     async def _renew(self) -> None:
-        """Ask for a new credential. If that fails, the old one serves until its end."""
+        """Requests a new credential. If that fails, the old one is used until it expires."""
         config = self._config
         try:
             if config.plugin is not None:
@@ -113,7 +113,7 @@ class Credentials:
 
 
 def _token_in(config: ClusterConfig) -> str:
-    """The token in the token file. As for kubectl, a token beside it serves while the file holds none."""
+    """Reads the token file. Like kubectl, falls back to the kubeconfig's inline token if the file holds none."""
     try:
         text = text_of(read_bytes(Path(config.token_file)))
         return bearer_token(text, f"the token file {config.token_file}")
@@ -127,7 +127,7 @@ def _token_in(config: ClusterConfig) -> str:
 
 
 def lifetimes(config: ClusterConfig) -> Iterator[Lifetime]:
-    """Of the client certificate, and of a token that says so itself, such as one of `kubectl create token`."""
+    """The lifetimes of the client certificate, and of a token with expiry claims, such as one from `kubectl create token`."""
     yield from config.lifetimes
     with suppress(LocalFault, ValueError, KeyError, TypeError):
         claims = token_claims(_token_in(config) if config.token_file else config.token)
@@ -135,7 +135,7 @@ def lifetimes(config: ClusterConfig) -> Iterator[Lifetime]:
 
 
 def impersonation_headers(who: Impersonation) -> Iterator[tuple[str, str]]:
-    """As the API server's documentation asks for them ("User impersonation")."""
+    """The headers described under "User impersonation" in the Kubernetes documentation."""
     yield "Impersonate-User", who.user
     if who.uid:
         yield "Impersonate-Uid", who.uid

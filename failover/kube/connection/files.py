@@ -1,7 +1,7 @@
-"""Reads kubeconfig files as kubectl does, each once and again only when it changed.
+"""Reads kubeconfig files as kubectl does, and caches each file until it changes.
 
-The `kubernetes` client does not read them: it writes keys to files that stay, lets the last `current-context` of a
-list of files win, and refuses tabs and UTF-16.
+The `kubernetes` client is not used for this: it leaves keys behind in files, lets the last `current-context` of several files
+win, and refuses tabs and UTF-16.
 """
 
 import base64
@@ -23,7 +23,7 @@ SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
 
 
 class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-    """libyaml, of which Kubernetes' parser is a translation. A date is text, as there."""
+    """Parses with libyaml, from which Kubernetes' parser was ported. Dates stay text, as in Kubernetes."""
 
 
 _Loader.yaml_implicit_resolvers = {
@@ -196,7 +196,7 @@ def _parsed(path: Path) -> Kubeconfig | str:
 
 
 def _place(error: Exception) -> str:
-    """Where a file is not YAML. The error's own text quotes the file, and tokens stand there."""
+    """The position of a YAML error. The error's own text is not used, because it could quote a token."""
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
     return f"line {mark.line + 1}, column {mark.column + 1} is" if mark else "it is"
 

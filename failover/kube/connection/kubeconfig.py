@@ -1,7 +1,7 @@
-"""Works out how one cluster is reached, from its kubeconfig or from the pod that we run in.
+"""Works out how to reach one cluster, from its kubeconfig or from this pod's service account.
 
-What kubectl accepts means the same here, or is refused by name. Two things are refused for safety: TLS verification cannot
-be switched off, and a credential plugin runs only if the cluster's `access.execAllowed` lists its absolute path.
+Each setting either means the same as in kubectl, or is refused with an error that names it. For safety, TLS verification cannot
+be turned off, and a credential plugin runs only if the cluster's `access.execAllowed` lists its absolute path.
 """
 
 import os
@@ -92,7 +92,7 @@ def _config(
 
 
 def _server(cluster: ConfigEntry) -> str:
-    """The address with the path under which the API lies, without what a browser would add."""
+    """The server's URL with its path prefix, without query, fragment or trailing slash."""
     text = cluster.text("server").strip()
     try:
         parts = urlsplit(text)

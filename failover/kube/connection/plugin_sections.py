@@ -83,7 +83,7 @@ def _allowed_command(command: str, user: ConfigEntry, allowed: Sequence[str]) ->
 
 
 def _cluster_info(cluster: ConfigEntry, server: str, authority: bytes) -> dict[str, Any]:
-    """What `provideClusterInfo` promises: the cluster's entry, and its extension for plugins."""
+    """The data that `provideClusterInfo` passes to a plugin: the cluster's entry, and its extension for plugins."""
     named = {
         "server": server,
         "tls-server-name": cluster.text("tls-server-name"),

@@ -1,7 +1,7 @@
 """Runs credential plugins (`aws`, `gke-gcloud-auth-plugin`, `kubelogin`, `tsh`) as kubectl does, with limits.
 
-A plugin gets the controller's whole environment, as from kubectl, except failover's own variables (`FAILOVER_*`). It gets no
-shell, no terminal, a deadline, and room for 64 KiB of output.
+A plugin inherits the controller's environment, except for `FAILOVER_*`. It runs without a shell or terminal, has a deadline,
+and may print 64 KiB.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ from failover.supervision import start_thread
 
 TIMEOUT_S = 15.0
 AT_ONCE = 4
-"""Each takes about a second of CPU: fifty at once, after a start, would all miss the deadline."""
+"""Maximum concurrent plugins. Each takes about a second of CPU, so fifty at controller start would all miss the deadline."""
 OUTPUT_MAX = 64 * 1024
 ERRORS_MAX = 16 * 1024
 WORDS_MAX = 300

@@ -1,7 +1,7 @@
-"""Reads from the message of an API server who refused a request.
+"""Works out from an API server's error message who refused a request.
 
-A missing right, an admission webhook, a quota and the fence all answer 403 or 422. Only the text of the Status tells them
-apart. The patterns are those of `k8s.io/apiserver` (packages `responsewriters`, `admission` and `util/webhook`).
+A missing permission, an admission webhook, a quota and the fence all give 403 or 422, and differ only in the text of the
+Status. The patterns are those of `k8s.io/apiserver` (packages `responsewriters`, `admission` and `util/webhook`).
 """
 
 import re
@@ -14,7 +14,7 @@ class RefusedBy(StrEnum):
     """Who refused a request, or could not decide about it."""
 
     RIGHTS = "rights"
-    """The user lacks a right."""
+    """The user lacks a permission."""
     NEWER_LEADER = "newer-leader"
     """Our admission policy has seen a newer epoch."""
     FENCE = "fence"
@@ -24,7 +24,7 @@ class RefusedBy(StrEnum):
     UNDECIDED = "undecided"
     """A webhook does not answer, or a policy cannot judge yet. Nothing was changed, and a later attempt may pass."""
     UNKNOWN = "unknown"
-    """No Status of an API server says it: perhaps a proxy in front of it refused."""
+    """The message matches no known API server Status. A proxy in front of the server may have refused."""
 
 
 _UNTYPED = "failed to create typed patch object "
