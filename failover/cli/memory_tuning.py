@@ -1,4 +1,4 @@
-"""Memory of the process: freed blocks return to the system, and the search for garbage takes little time."""
+"""Tunes malloc and the garbage collector, so that freed memory returns to the system and collections take little time."""
 
 import gc
 import sys

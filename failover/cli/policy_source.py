@@ -1,4 +1,4 @@
-"""Finds the policy for a command: the one in force, or the one that the person has written."""
+"""Loads the policy for a command: either the controller's active policy (`InForce`) or the user's local files."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -132,9 +132,10 @@ def is_admin(place: Place) -> bool:
 def secrets_for(
     place: Place, applications: Sequence[str], *, compare: bool, only_warn: bool = False
 ) -> list[str]:
-    """The bodies of the folder's Secrets, for a controller that has only their digests.
+    """Return the bodies of the folder's Secrets, for a controller that has only their digests.
 
-    `compare`: raise Stop if the folder differs from the controller's policy, or `only_warn`: the person means the folder.
+    `compare`: raise Stop if the folder differs from the controller's policy, since the user expects the folder to apply.
+    `only_warn` prints a warning instead.
     """
     if not (place.is_pushed and place.has_folder and is_admin(place)):
         return []
@@ -184,7 +185,7 @@ def secrets_for(
 
 
 def _differing(result: "LoadResult", place: Place, held: InForce, names: Sequence[str]) -> list[str]:
-    """Those of these applications whose document or manifests are not the controller's."""
+    """Return the applications in `names` whose document or manifests differ from the controller's."""
     from failover.policy.bundle import bundle_of, documents_by_name, without_secret_marks
 
     both = (bundle_of(result, place.policies, held.key), held.bundle)
@@ -196,7 +197,7 @@ def _differing(result: "LoadResult", place: Place, held: InForce, names: Sequenc
 
 
 def secrets_for_run(place: Place, name: str) -> list[str]:
-    """Those for a deploy that has halted for lack of them. No other run waits for a folder."""
+    """Return the Secrets that a halted deploy needs to resume. Other kinds of run need none."""
     if not place.is_pushed or not place.has_folder:
         return []
     with place.reader() as reader:

@@ -1,4 +1,4 @@
-"""Runs the dashboard, a vantage and the heartbeats of a cluster, and has what the controller's process shares with them."""
+"""Runs the dashboard, vantage and heartbeat processes. The controller shares their logging, health checks and signal handling."""
 
 import asyncio
 import contextlib
@@ -34,7 +34,7 @@ PROCESS = Supervised()
 
 
 def supervise(health: str, *, json_logs: bool) -> None:
-    """Raises Stop."""
+    """Set this process's health address and log format. Raises Stop."""
     if health:
         listen_address(health)
     PROCESS.address, PROCESS.json_logs = health, json_logs
@@ -49,7 +49,7 @@ def run_dashboard(
     password_file: Path | None,
     login: bool,
 ) -> None:
-    """Until SIGTERM or Ctrl-C."""
+    """Serve the dashboard until SIGTERM or Ctrl-C."""
     from failover.dashboard.access import Login, is_loopback, read_password
     from failover.dashboard.server import dashboard_app
     from failover.web.bounded_listener import BoundedListener
@@ -87,7 +87,7 @@ def run_dashboard(
 def run_vantage(
     name: str, controllers: list[str], token_file: Path, ca_file: Path | None, source: str
 ) -> None:
-    """Until SIGTERM or Ctrl-C."""
+    """Run a vantage until SIGTERM or Ctrl-C."""
     from failover.controller.clock import SystemClock
     from failover.web.credentials import CredentialFiles
     from failover.web.vantage import Vantage
@@ -110,7 +110,7 @@ def run_vantage(
 def run_heartbeat(
     cluster: str, controllers: list[str], token_file: Path, ca_file: Path | None, every_s: float
 ) -> None:
-    """Until SIGTERM or Ctrl-C."""
+    """Send heartbeats until SIGTERM or Ctrl-C."""
     from failover.controller.clock import SystemClock
     from failover.web.credentials import CredentialFiles
     from failover.web.heartbeat import HeartbeatSender
@@ -140,7 +140,7 @@ def log_line(sentence: str) -> None:
 
 
 def why_of(error: OSError) -> str:
-    """The system's word for it, without the numbers."""
+    """Return the operating system's error message, without the error number."""
     number = error.errno or 0
     return os.strerror(number).lower() if number > 0 else error.strerror or str(error)
 

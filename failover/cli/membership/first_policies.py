@@ -1,4 +1,7 @@
-"""Writes the first policies of a fleet: what can be found out, and the rest as commented lines with their meaning."""
+"""`failover init`: writes a fleet's first policy files from the workloads found in its clusters.
+
+Settings that cannot be detected are written as commented lines with an explanation.
+"""
 
 import asyncio
 import math
@@ -141,7 +144,7 @@ def _write_example(folder: Path, name: str) -> None:
 
 
 def _placement(clusters: Collection[str], all_of_them: Collection[str]) -> list[dict[str, str]]:
-    """Where it runs now."""
+    """Return placement rules for the clusters in which a workload runs now."""
     if len(clusters) == len(all_of_them):
         return [{"domain": "fleet"}]
     return [{"cluster": cluster} for cluster in sorted(clusters)]
@@ -171,7 +174,7 @@ def _survey(contexts: list[str], wanted: Joining) -> tuple[RunningWorkloads, Rou
 
 
 def _infrastructure(running: RunningWorkloads) -> dict[WorkloadRef, str]:
-    """The workloads that belong to their clusters, each with the reason."""
+    """Return the workloads that are cluster infrastructure and must not move, each with the reason."""
     return {
         ref: one.infrastructure
         for ref, places in running.items()
@@ -225,7 +228,7 @@ def probe_text(proposal: ProposedProbe) -> str:
 
 
 def application_text(name: str, workloads: RunningWorkloads, clusters: Collection[str]) -> str:
-    """The document of an application that runs already. A placement that all its workloads share is said once."""
+    """Render the Application for running workloads. A placement that they all share is written once."""
     placements = {ref: _placement(places, clusters) for ref, places in workloads.items()}
     first, *others = placements.values()
     shared = all(one == first for one in others)

@@ -21,9 +21,10 @@ from failover.store.reader import has_store
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FleetState:
-    """`store`: where it was read. `pushed`: the controllers' policy, unless they follow the folder.
+    """The fleet's stored state, as read from `store`.
 
-    `identities`: of the folder's clusters. `was_read`: a store has answered.
+    `pushed`: the controllers' policy, unless they follow the folder. `identities`: the UIDs of the folder's clusters.
+    `was_read`: a store has answered.
     """
 
     store: Place

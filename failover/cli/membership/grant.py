@@ -1,4 +1,4 @@
-"""`deploy --grant`: shows the rights that a deploy lacks, and grants them with the person's own kubeconfig."""
+"""`deploy --grant`: shows the permissions (`rights`) that a deploy lacks, and grants them with the user's own kubeconfig."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -40,7 +40,7 @@ GrantRow = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class GrantTarget:
-    """A cluster that lacks rights. `context`: of the person's kubeconfig, "" for none. `uid`: its identity, "" if unknown."""
+    """A cluster where permissions are missing. `context`: in the user's kubeconfig, or "". `uid`: its identity, "" if unknown."""
 
     name: ClusterName
     uid: str
@@ -53,7 +53,7 @@ Grants = Mapping[GrantTarget, MissingGrant]
 
 
 def plan_grants(place: Place, answer: GrantRow, kubeconfig: str, *, previous: bool) -> Grants:
-    """The additions for the clusters that a deploy's plan found lacking. Changes nothing. Raises Stop unless all can be made."""
+    """Plan the permissions that a deploy lacks in each cluster. Changes nothing. Raises Stop unless all can be granted."""
     names = [ApplicationName(part["application"]) for part in answer["plan"]["applications"]]
     result = policy_of(place) if place.is_pushed else load_rendered(place.policies)
     deployed = read_deployed(place, names) if previous else None
@@ -85,7 +85,7 @@ def plan_grants(place: Place, answer: GrantRow, kubeconfig: str, *, previous: bo
 
 
 async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
-    """Raises TargetError where the cluster is another one, or the person may not grant this."""
+    """Plan one cluster's grant. Raises TargetError if the context reaches the wrong cluster or the user may not grant it."""
     if await cluster.uid() != target.uid:
         why = (
             "reaches another cluster"
@@ -116,7 +116,7 @@ async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
 
 
 def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) -> None:
-    """Say which rights each cluster will grant; on stderr where stdout is for a program."""
+    """Print the permissions that each cluster will grant. With JSON or YAML output, print them on stderr."""
     clusters: dict[tuple[tuple[Right, ...], tuple[str, ...]], list[str]] = {}
     for target, one in grants.items():
         created = tuple(item["metadata"]["name"] for item in one.namespaces)
@@ -145,7 +145,7 @@ def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) 
 
 
 def make_grants(grants: Grants) -> None:
-    """Grant them. Raises Stop with the clusters where that failed."""
+    """Grant the permissions. Raises Stop, naming the clusters where that failed."""
     found = _in_each(list(grants), lambda cluster, target: add(cluster, grants[target]))
     done = [target.name for target, one in zip(grants, found, strict=True) if one is None]
     if done:

@@ -1,4 +1,7 @@
-"""Makes clusters members of the fleet, and lets them go: the documents, kubeconfigs and rights that this takes."""
+"""`failover join`: adds clusters to the fleet, with a Cluster document, a kubeconfig and permissions for each.
+
+In this module, `member` is the joining cluster and `way_in` is its endpoint.
+"""
 
 import asyncio
 import re
@@ -46,7 +49,7 @@ OWN_MACHINES = "own-machines"
 
 
 def join(place: Place, contexts: list[str], wanted: Joining) -> None:
-    """Make clusters members, one after the other. Raises Stop at the first that cannot be."""
+    """Join the clusters one at a time. Raises Stop at the first failure."""
     if place.policies.is_file():
         raise Stop(exit_codes.USAGE, f"{place.policies} is one file: `join` writes a file for each cluster")
     if not place.policies.is_dir():
@@ -110,7 +113,7 @@ def name_of(context: str) -> str:
 
 
 def _policy(place: Place) -> Policy | None:
-    """None while the policies are invalid, as they are without any cluster."""
+    """Load the policy, or return None if it is invalid, for example before the first cluster joins."""
     try:
         return load(place.policies, elsewhere=True, vantages_follow=True).policy
     except PolicyError:
@@ -119,7 +122,7 @@ def _policy(place: Place) -> Policy | None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Joined:
-    """A new member. `probed`: its probe from here, None without an endpoint. `ingress`: a Service that may be its endpoint."""
+    """A joined cluster. `probed`: the local probe result, None without an endpoint. `ingress`: a candidate endpoint Service."""
 
     found: NodeLocation
     result: LoadResult
@@ -172,7 +175,7 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
 
 
 def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
-    """Raises LocalFault for a cluster that holds objects of ours, and PolicyError."""
+    """Add the cluster to the witnesses. Raises LocalFault if it has objects managed by failover, and PolicyError."""
     name = ClusterName(member.name)
     if held := [one.application for one in member.fleet.deployed.held(name)]:
         raise LocalFault(
@@ -186,7 +189,7 @@ def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
 
 
 def _check_identity(context: str, name: str, found: NodeLocation, known: Mapping[str, str]) -> None:
-    """Refuse one cluster under two names, and another one under a known name."""
+    """Reject a second name for a known cluster, and a different cluster under a known name."""
     if same := [other for other, uid in known.items() if uid == found.uid and other != name]:
         raise LocalFault(
             f"{context} reaches the same cluster as {same[0]}; to join that one again, add `--name {same[0]}`"
@@ -258,7 +261,7 @@ def _probe_of(way_in: WayIn, said: dict[str, Any]) -> dict[str, Any]:
 async def _written_with_best_probe(
     member: JoiningCluster, file: Path, document: dict[str, Any], way_in: WayIn | None, growth: Growth | None
 ) -> LoadResult:
-    """Write the document, with a request in place of a bare connection where one passes and the policies allow it."""
+    """Write the document, preferring an HTTP(S) probe to a TCP probe if it passes and the policy allows it."""
     spec = document["spec"]
     if way_in is not None and is_ours(spec["probe"]) and (probe := await request_probe(way_in)):
         with suppress(Stop):  # Route 53's health checks take no 404
@@ -267,7 +270,7 @@ async def _written_with_best_probe(
 
 
 def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLocation:
-    """Some clouds have the same zone in every region, such as `nova`. A datacenter belongs to one region."""
+    """Prefix the datacenter with its region if another region has the same zone name, such as `nova`."""
     policy, zone = _policy(member.place), _as_name(found.datacenter)
     region = member.wanted.region or _as_name(found.region)
     if policy and any(one.datacenter == zone and one.region != region for one in policy.fleet.clusters):
@@ -314,7 +317,7 @@ def _written(
 
 
 def _tell(member: JoiningCluster, joined: Joined) -> None:
-    """Say what a person should know now."""
+    """Print the result of the join, with warnings and next steps."""
     spec, context = joined.spec, member.context
     nodes = f", {counted(joined.found.nodes, 'node')}" if joined.found.nodes is not None else ""
     render.line(f"{member.name} is a member: {spec['provider']}, region {spec['region']}{nodes}")
@@ -367,7 +370,7 @@ def _tell_of_silence(
 
 
 def _of_growth(growth: Growth | None, entry: ClusterEntry, file: Path) -> Iterator[str]:
-    """Say that the cluster grows, and how much of that its policy counts on."""
+    """Yield a notice that the cluster autoscales, and how much extra capacity its policy assumes."""
     if growth is None:
         return
     counted_on = entry.assumed_free.by_name() if entry.assumed_free is not None else {}

@@ -1,4 +1,4 @@
-"""Chooses the probe of a cluster that joins by trying it, and runs the probe that its policy then has."""
+"""Tries probes against a joining cluster's endpoint (`way_in`) to choose one, and runs the probe in its final policy."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -14,23 +14,23 @@ from failover.probes import ProberSet, build_definitions
 
 TIMEOUT_S = 3.0
 SERVING = [200, 204, 301, 302, 303, 307, 308, 404]
-"""Answers of a healthy ingress controller to a host that it does not know. Which one it gives changes with its Ingresses."""
+"""HTTP statuses that a healthy ingress controller returns for an unknown host, depending on its Ingresses."""
 
 
 def connection_probe(way_in: WayIn) -> dict[str, Any]:
-    """The probe that passes at anything that serves."""
+    """Return a TCP probe, which passes at any listening server."""
     return {"kind": "tcp", "port": way_in.port}
 
 
 def is_ours(probe: Mapping[str, Any]) -> bool:
-    """Whether a probe says no more than `join` does, so that `join` may choose another."""
+    """Whether the probe has only settings that `join` generates, so that `join` may replace it."""
     return probe.keys() <= {"kind", "port", "statuses"} and probe.get("statuses", SERVING) == SERVING
 
 
 async def request_probe(way_in: WayIn) -> dict[str, Any] | None:
-    """The first probe by HTTPS or HTTP that passes now; None if none does.
+    """Return the first HTTPS or HTTP probe that passes now, or None.
 
-    It tells more than a connection, which many load balancers take with nothing behind them.
+    A request is better than a TCP probe, because many load balancers accept connections without any backend.
     """
     prober = ProberSet(allow_cidrs=tuple(private_ranges(way_in)))
     first, *others = (*way_in.ipv4, *way_in.ipv6) or (way_in.hostname,)
@@ -57,7 +57,7 @@ async def request_probe(way_in: WayIn) -> dict[str, Any] | None:
 
 
 def _requests(way_in: WayIn) -> Iterator[tuple[ProbeKind, int]]:
-    """An ingress controller's own certificate cannot be verified, and is new at each start: its plain port is asked then."""
+    """Yield HTTPS, then HTTP: an ingress controller's default certificate is unverifiable and changes at each start."""
     yield ProbeKind.HTTPS, way_in.port
     yield ProbeKind.HTTP, way_in.plain_port or way_in.port
 

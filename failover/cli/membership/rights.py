@@ -1,4 +1,4 @@
-"""Gives the controller its rights and its token in a cluster that joins."""
+"""Gives the controller its permissions (`rights`) and its token in a joining cluster."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -42,7 +42,7 @@ from failover.policy import LoadResult
 from failover.store.reader import has_store
 
 CLOCKS_APART_S = 5
-"""An API server reads its clock twice for a token, so the two times may differ from the lifetime that was asked for."""
+"""Tolerance for a token's lifetime: the API server reads its clock separately for the issue and expiry times."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,7 +65,7 @@ class Joining:
 
 @dataclass(slots=True, kw_only=True)
 class JoiningCluster:
-    """One cluster while it joins. `news`: sentences for the person."""
+    """A cluster that is joining. `news`: messages to show to the user."""
 
     place: Place
     context: str
@@ -93,8 +93,9 @@ async def grant_rights(
     result: LoadResult,
     refused: MissingRight | None,
 ) -> None:
-    """Grant the rights that policies and deployed objects need there, and no others. `refused`: the responder needs an
-    administrator. Raises Stop, TargetError.
+    """Grant exactly the permissions that the policies and deployed objects need in the cluster.
+
+    `refused`: the error if starting the responder needs an administrator. Raises Stop, TargetError.
     """
     cluster, name, fleet = member.cluster, ClusterName(member.name), result.policy.fleet.name
     if found.fleet not in ("", None, fleet):
@@ -204,7 +205,7 @@ async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Pol
 
 
 async def _renew_token(member: JoiningCluster, uid: str) -> None:
-    """Write the controller's kubeconfig, unless it has one that the cluster takes. A new token lasts as long as the old one did."""
+    """Write the controller's kubeconfig, unless the existing one works. A new token gets the old token's lifetime."""
     cluster, lasting_s = member.cluster, member.wanted.token_for_s
     if lasting_s is None and member.kubeconfig.exists():
         try:

@@ -36,7 +36,7 @@ AGAIN = "Until the same command has ended, the controllers may be unable to use 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Holder:
-    """A cluster, and the kubeconfig with its token. `held`: that file as the controllers have it, or else as this machine has."""
+    """A cluster and the kubeconfig with its token. `held`: the controllers' copy of that file, or else the local copy."""
 
     site: Site
     file: Path
@@ -169,7 +169,7 @@ def _still_taken(site: Site, token: str) -> Iterator[str]:
 
 
 def _unusable(remote: Place, cluster: str) -> Iterator[str]:
-    """Only a controller that has the new token can read the cluster by now."""
+    """Yield each controller's problems with the cluster. The old token is revoked, so access proves that the new one arrived."""
     assert remote.remote is not None
     try:
         rows = live_problems(remote.remote)
