@@ -1,4 +1,4 @@
-"""Tracks free node capacity while a plan is made, so that its workloads do not use the same room twice."""
+"""Tracks free node capacity (`room`) while a plan is made, so that two workloads never count on the same capacity."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -39,7 +39,7 @@ class _Room:
         return self.open_to[pool]
 
     def restore(self, nodes: list[Resources], quotas: dict[str, Fraction], assumed: Resources | None) -> None:
-        """Go back to these."""
+        """Resets the free resources and quota use to these saved values."""
         self.nodes, self.quotas, self.assumed, self.places = nodes, quotas, assumed, {}
 
     def allowed(self, rules: Scheduling) -> int | None:
@@ -49,7 +49,9 @@ class _Room:
 
 
 class FreeCapacity:
-    """Free capacity of each cluster. `savepoint` and `rollback` return what an application took if it is left out."""
+    """The free capacity of each cluster. `savepoint` and `rollback` release the capacity of an application that is left out of the
+    plan.
+    """
 
     def __init__(
         self,
@@ -102,7 +104,7 @@ class FreeCapacity:
     def take(
         self, cluster: ClusterName, requests: Resources, replicas: int, rules: Scheduling = ANYWHERE
     ) -> int:
-        """Use the room of `replicas`, on existing nodes first. Returns how many need new nodes.
+        """Reserves capacity for `replicas`, on existing nodes first. Returns how many need new nodes.
 
         Raises ValueError if they do not fit: ask `places` first.
         """

@@ -1,4 +1,4 @@
-"""Works out the room that a plan may use: what is free in each cluster, less what is on its way there."""
+"""Computes the capacity (`room`) that a plan may use: each cluster's free capacity, less the replicas about to start there."""
 
 from collections import Counter
 
@@ -9,11 +9,11 @@ from failover.planner.placement.free_capacity import FreeCapacity
 
 
 def free_room(fleet: FleetView, concerned: tuple[ApplicationName, ...]) -> FreeCapacity:
-    """Free capacity of every cluster, less all replicas that have no node yet, ours or not, and
-    less those that unfinished runs will ask for.
+    """Returns each cluster's free capacity, less all unscheduled replicas, managed or not, and the replicas that unfinished runs
+    will add.
 
-    Replicas that a run has planned and not yet ordered stay available to a plan for the same application: it replaces
-    that part of the run. Where a cluster grows, replicas that found no node wait for new ones, and take their room.
+    Capacity for replicas that a run has planned but not yet requested stays available to a plan for the same application, which
+    replaces that part of the run. In a cluster that adds nodes, unschedulable replicas use up the new nodes' capacity.
     """
     assumed = {name: entry.assumed_free for name, entry in fleet.entries.items() if entry.assumed_free}
     if "no-capacity" in fleet.request.overrides:
@@ -39,7 +39,7 @@ def free_room(fleet: FleetView, concerned: tuple[ApplicationName, ...]) -> FreeC
 
 
 def _asked_in_sources(fleet: FleetView) -> Resources:
-    """Sums the resource requests of all replicas in the sources. `--override no-capacity` assumes that much free room."""
+    """Sums the resource requests of all replicas in the source clusters. `--override no-capacity` assumes that much free capacity."""
     asked: Counter[str] = Counter()
     for (cluster, _), state in fleet.states.items():
         if cluster in fleet.sources:

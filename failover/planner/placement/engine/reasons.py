@@ -1,6 +1,6 @@
-"""Explains why a demand got its number of replicas at a site: the rule that decided, and a sentence.
+"""Explains why a demand (workload) got its replica count at a site (cluster), with the deciding rule and a message.
 
-The first matching rule of `RULES` counts: prohibitions come before lack of room, and that before preferences.
+The first matching rule in `RULES` wins: prohibitions, then lack of capacity, then preferences.
 """
 
 from collections.abc import Sequence
@@ -40,7 +40,7 @@ COST = STRATEGIES.index(EngineStrategy.COST)
 BLOCK = 512
 PART = 1 << 16
 LEFT_SHARE = 0.75
-"""A row below this part of its share by weight, and more than one replica below, has made room for others."""
+"""A row counts as leaving capacity to others if it is below this fraction of its weighted share, and more than one replica short."""
 
 
 class DecidingRules:
@@ -59,7 +59,9 @@ class DecidingRules:
         self._at_bound = [np.append(table.held(state) >= table.bound, False) for table in spreads.tables]
 
     def of_row(self, row: int) -> int:
-        """A plan asks for nearly every row, and a block of them takes hardly longer than one."""
+        """Returns one row's index in `RULES`. Computes a whole block, which is hardly slower, because a plan asks for nearly every
+        row.
+        """
         block, offset = divmod(row, BLOCK)
         if block not in self._blocks:
             self._blocks[block] = self.of(slice(block * BLOCK, (block + 1) * BLOCK))
@@ -75,7 +77,7 @@ class DecidingRules:
         return found
 
     def of(self, rows: Ints | slice) -> Codes:
-        """The same for some rows; a demand may be given in part."""
+        """Returns the index in `RULES` for each of these rows, which need not cover a whole demand."""
         state, prepared = self._state, self._state.prepared
         demand, site = prepared.demand[rows], prepared.site[rows]
         held, kept = state.held[rows], state.kept[rows]
@@ -127,7 +129,7 @@ def _unknown(prepared: Prepared) -> Bools:
 
 
 def _full(state: EngineState, demand: Rows, site: Rows) -> Bools:
-    """There is no room for one more replica there."""
+    """Whether each row's site lacks the capacity for one more replica."""
     prepared = state.prepared
     result = np.zeros(len(demand), dtype=bool)
     for index in range(len(prepared.resources)):

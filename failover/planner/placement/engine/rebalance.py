@@ -7,11 +7,10 @@ from failover.planner.placement.engine.state import EngineState, places_in, segm
 
 
 def move_running(state: EngineState, ideal: EngineState, budget: int, together: Bools) -> None:
-    """Move at most `budget` running replicas to sites where `ideal` has more, starting with the demands furthest from
-    it.
+    """Moves at most `budget` running replicas to sites where `ideal` has more, starting with the demands furthest from `ideal`.
 
-    `together` [D]: demands with a strict spread, which move completely or not at all. Every move needs free room
-    before any old replica stops (add before remove), so no move depends on another.
+    `together` [D]: demands with a strict spread, which move completely or not at all. Each move must fit before any old replica
+    stops (add before remove), so no move depends on another.
     """
     prepared = state.prepared
     distance = segment_sums(np.maximum(state.held - ideal.held, 0), prepared.start)
@@ -26,8 +25,8 @@ def move_running(state: EngineState, ideal: EngineState, budget: int, together: 
 def _move_one(
     state: EngineState, ideal: EngineState, free: Ints, demand: int, budget: int, together: bool
 ) -> int:
-    """Moves one demand's replicas; returns how many. `free` [S, R]: room before any old replica stops; new replicas
-    use it up.
+    """Moves one demand's replicas and returns how many. Reduces `free` [S, R], the capacity that is free before any old replica
+    stops.
     """
     prepared = state.prepared
     if prepared.whole[demand]:

@@ -1,8 +1,8 @@
-"""Makes room for replicas without a place by moving others to different sites (ejection chains).
+"""Frees capacity for unplaced replicas by moving other replicas to different sites (ejection chains).
 
-A chain such as "d to s, e from s to t, f from t to u" is tried up to a given depth. Everything that moves keeps a
-place, so no tier loses. Only replicas that this plan placed move, or also running ones if the problem allows `moves`.
-If a tier does not fit, one large replica may give way to several small ones of the same tier.
+A chain such as "d to s, e from s to t, f from t to u" is tried up to a given depth. Every moved replica stays placed, so no
+tier loses any. Only replicas placed by this plan move, plus running replicas if the problem allows `moves`. If a tier does not
+fit, several small replicas may replace one large replica of the same tier.
 """
 
 from dataclasses import dataclass, field
@@ -14,7 +14,7 @@ from failover.planner.placement.engine.spread import Spreads
 from failover.planner.placement.engine.state import EngineState, places_in
 
 TRIED_ROWS = 24
-"""Rows of one site that are considered for one replica: those that free the room with the smallest moves."""
+"""How many rows of one site are tried for one replica. Rows that free the capacity with the smallest moves come first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,8 +36,9 @@ class SiteIndex:
 
 @dataclass(slots=True, kw_only=True)
 class Repair:
-    """`size` [D]: a replica's share of the fleet's free room. `attempts`: how often room may still be searched for.
-    Counting attempts instead of seconds limits the time and keeps the answer the same.
+    """The search for such moves. `size` [D]: a replica's share of the fleet's free capacity. `attempts`: the searches left.
+
+    Counting attempts instead of seconds limits the time and keeps the result deterministic.
     """
 
     state: EngineState
@@ -79,7 +80,7 @@ class Repair:
         return False
 
     def _open_rows(self, demand: int) -> Ints:
-        """Rows at which the rules allow one more replica, whether there is room or not."""
+        """Returns the rows at which the rules allow one more replica, regardless of capacity."""
         state, prepared = self.state, self.state.prepared
         rows = np.arange(prepared.start[demand], prepared.start[demand + 1])
         found: Ints = rows[(state.room(rows) > 0) & (prepared.weight[rows] > 0)]

@@ -1,10 +1,9 @@
-"""Makes room for a tier that does not fit by shedding replicas of lower tiers, the lowest first, and no more than
+"""Frees capacity for a tier that does not fit by shedding replicas of lower tiers (`victims`), lowest first and no more than
 needed.
 
-First the demand is placed as if the victims' room were free. Then each overloaded site reclaims the room from its
-victims: within a tier one replica at a time from the demand that is furthest above its minimums, and below minimums
-only if no demand of the tier is above them. Shed replicas are placed elsewhere, if possible, when their own tier is
-placed.
+First the demand is placed as if the victims' capacity were free. Then each overloaded site sheds replicas one at a time: within
+a tier, from the demand furthest above its minimums, and below minimums only if no demand of the tier is above them. Shed
+replicas are placed elsewhere, if possible, when their own tier is placed.
 """
 
 from dataclasses import dataclass
@@ -67,9 +66,7 @@ def _on_nodes(state: EngineState, rows: Ints) -> Ints:
 
 
 def _tried(plan: Placing, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
-    """Replicas that these demands would gain or lose at each row if the victims' room were free. Leaves the state
-    unchanged.
-    """
+    """Returns the replicas that each row would gain or lose if the victims' capacity were free. Leaves the state unchanged."""
     state, prepared = plan.state, plan.state.prepared
     before = state.mark(waiting)
     state.free[pieces] = 0
@@ -85,9 +82,7 @@ def _tried(plan: Placing, waiting: Ints, rows: Ints, victims: Ints, pieces: Bool
 
 
 def _in_pieces(state: EngineState, rows: Ints) -> Bools:
-    """[S, R]: free resources that are too fragmented to help: no node has enough for one more replica, even after
-    others have made room.
-    """
+    """[S, R]: whether free resources are too fragmented to help: no node fits one more replica, even after shedding."""
     prepared = state.prepared
     at_bound = (state.held[rows] >= prepared.maximum[rows]) & (prepared.aided[rows] > state.held[rows])
     site = prepared.site[rows[at_bound]]
@@ -99,7 +94,7 @@ def _in_pieces(state: EngineState, rows: Ints) -> Bools:
 
 
 def _reclaim(state: EngineState, victims: Ints, takers: Ints, added: Ints) -> list[Given]:
-    """Victims give up what their site is short of."""
+    """Sheds victims' replicas until no site is overloaded, and returns the sheds."""
     prepared = state.prepared
     ladder = _Ladder.of(state, victims)
     of = prepared.demand[victims]
@@ -145,7 +140,9 @@ class _Ladder:
 
 
 def _take_at(state: EngineState, ladder: _Ladder, site: int, victims: Ints) -> list[tuple[int, int]]:
-    """(row, replicas) that this site's victims give until nothing is short there. Returns any surplus, last first."""
+    """Sheds replicas until the site is no longer overloaded, then restores any excess, latest first. Returns (row, replicas shed)
+    pairs.
+    """
     prepared = state.prepared
     free = [int(value) for value in state.free[site]]
     taken: list[tuple[int, int]] = []
@@ -217,7 +214,7 @@ def _give(state: EngineState, row: int, number: int) -> None:
 
 
 def _match(state: EngineState, taken: list[tuple[int, int]], takers: Ints, added: Ints) -> list[Given]:
-    """Assigns each victim to one of the demands that needed the room, in proportion to it."""
+    """Attributes each victim to a demand that needed the capacity, in proportion to that need."""
     prepared = state.prepared
     scale = np.maximum(prepared.free.sum(axis=0), 1)
     weight = np.cumsum((prepared.request[prepared.demand[takers]] / scale).sum(axis=1) * added)
@@ -254,7 +251,7 @@ def _last_first(state: EngineState, given: list[Given]) -> list[Given]:
 
 
 def as_sheds(state: EngineState, given: list[Given]) -> tuple[EngineShed, ...]:
-    """The sheds for display: each victim and site with the demand that it made room for, without replicas that came back."""
+    """Returns the sheds for display: each victim and site, with the demand that benefited. Restored replicas are left out."""
     prepared = state.prepared
     net: dict[int, int] = {}
     found: list[EngineShed] = []

@@ -1,4 +1,6 @@
-"""The engine's answer: replicas by demand and site, those without a place, those shed, and reasons on request."""
+"""The placement engine's result: replicas by demand (workload) and site (cluster), unplaced and shed replicas, and reasons on
+request.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

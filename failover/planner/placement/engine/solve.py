@@ -1,4 +1,4 @@
-"""Entry of the engine: places tier after tier, then repairs, sheds, repacks and rebalances where that helps."""
+"""The placement engine's entry point: places replicas tier by tier, then repairs, sheds, repacks and rebalances where that helps."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
@@ -34,7 +34,7 @@ MORE_ROUNDS = 6
 """Smaller problems get more rounds, up to this many times as many."""
 DEPTH = 2
 LITTLE = 0.03
-"""A loss that needs less than this part of the free room is first placed without prices."""
+"""A loss that needs less than this share of the free capacity is first placed without shadow prices."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,12 +76,12 @@ class Engine:
 
     @cached_property
     def index(self) -> SiteIndex:
-        """Rows by site. Built on demand: a plan with room for everything does not need it."""
+        """Rows by site. Built on demand, because a plan in which everything fits does not need the index."""
         return SiteIndex.of(self.prepared)
 
     @cached_property
     def size(self) -> Floats:
-        """[D]: a replica's share of the fleet's free room."""
+        """[D]: a replica's share of the fleet's free capacity."""
         return sizes(self.prepared)
 
     @classmethod
@@ -129,7 +129,7 @@ class Engine:
         return ArraySolution(self.prepared, self.spreads, state, tuple(given), ())
 
     def _is_little(self, state: EngineState) -> bool:
-        """The missing replicas need so little of the free room that weights alone probably suffice."""
+        """Whether the missing replicas need so little of the free capacity that weights alone probably suffice."""
         missing = np.flatnonzero(state.missing)
         asked = (self.prepared.request[missing] * state.missing[missing][:, None]).sum(axis=0)
         return bool((asked <= LITTLE * state.free.sum(axis=0)).all())
@@ -188,8 +188,8 @@ class Engine:
         return state
 
     def _place(self, state: EngineState, effort: Effort) -> list[Given]:
-        """Place by shadow prices. If replicas are left over and the fleet is small, also try the linear program, and
-        repack sites if it has more room.
+        """Places by shadow prices. If replicas stay unplaced in a small fleet, also tries the linear program, and repacks sites if
+        that fits more.
         """
         begun = state.copy() if affords(state, np.flatnonzero(state.missing > 0)) else None
         given = self._place_tiers(state, self.weight, effort)
@@ -273,7 +273,7 @@ class Engine:
 
 
 def more_rounds(rows: int) -> int:
-    """How many times the rounds of a large plan a plan with so many rows may take."""
+    """Returns the factor by which a plan with this many rows may exceed the rounds of a large plan."""
     return int(np.clip(SMALL_ROWS // max(1, rows), 1, MORE_ROUNDS))
 
 
@@ -302,7 +302,7 @@ def _place_best(plan: Placing, demands: Ints, size: Floats, tight: float) -> Non
 
 
 def _hold_back(plan: Placing, demands: Ints) -> None:
-    """`onShortage: hold`: a demand that does not fit completely takes nothing, and others may use its room."""
+    """Applies `onShortage: hold`: a demand that does not fit completely gets no new replicas, and others may use the capacity."""
     state, prepared = plan.state, plan.state.prepared
     held = demands[prepared.hold[demands] & (state.missing[demands] > 0)]
     if not len(held):

@@ -1,4 +1,6 @@
-"""Caches the engine's latest answers: while a loss waits for room or for a person, the same problem is solved every second."""
+"""Caches the placement engine's latest solutions. While a failover waits for capacity or a person, the same problem is solved
+every second.
+"""
 
 from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solution import ArraySolution

@@ -36,14 +36,14 @@ class EngineState:
 
     @classmethod
     def begin(cls, prepared: Prepared) -> "EngineState":
-        """All running replicas are kept; missing ones are still to be placed."""
+        """Returns a state that keeps all running replicas, with the missing replicas still to be placed."""
         state = cls.standing(prepared)
         state.missing = np.maximum(0, prepared.replicas - segment_sums(state.held, prepared.start))
         return state
 
     @classmethod
     def standing(cls, prepared: Prepared) -> "EngineState":
-        """All running replicas are kept; nothing is to be placed."""
+        """Returns a state that keeps all running replicas and has nothing to place."""
         return cls(
             prepared=prepared,
             held=prepared.current.copy(),
@@ -78,7 +78,7 @@ class EngineState:
         self.free[:] = mark.free
 
     def become(self, other: "EngineState") -> None:
-        """Keep the result of a copy."""
+        """Takes over the placement of `other`, a copy of this state."""
         self.held[:] = other.held
         self.missing[:] = other.missing
         self.free[:] = other.free

@@ -1,4 +1,4 @@
-"""Computes what the loss of each failure domain would leave without a place, on one set of prepared arrays."""
+"""Computes which replicas would stay unplaced after the loss of each failure domain. All losses share one set of prepared arrays."""
 
 from collections.abc import Iterable
 
