@@ -17,23 +17,23 @@ from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep
 
 POLL_S, LIST_AGAIN_S = 0.25, 2.0
-"""The pauses between two readings: of objects that are being deleted, and of whole lists."""
+"""The pauses between two reads: of objects that are being deleted, and of whole lists."""
 
 
 class RemovalSteps(ObjectRounds):
-    """Carries out the steps that delete objects, let go of them, or pass them to another application."""
+    """Carries out the steps that delete objects, stop managing them, or transfer them to another application (the `heir`)."""
 
     async def round(
         self, run: Run, cluster: ClusterName, actions: Sequence[Attempt | ReadBack | Observe]
     ) -> None:
-        """Steps that only wait come last: their objects may be held by one that is still to be deleted."""
+        """Runs one batch of steps. Steps that only wait come last, since an object that is not yet deleted may block theirs."""
         ordered = sorted(actions, key=lambda one: run.steps[one.step.id].state is StepState.EFFECTED)
         await super().round(run, cluster, ordered)
 
     async def _sort_out(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep], unsettled: set[StepId]
     ) -> tuple[Wanted, list[Entry]]:
-        """The object may be gone, be on its way, or have to stay."""
+        """Separates the objects to remove now from those that are gone, are terminating, or must stay."""
         patience = Patience(run, self._context.now().wall)
         async with asyncio.timeout(ANSWER_MAX_S):
             states = await self._context.ports.clusters[cluster].find_objects(
@@ -84,7 +84,7 @@ class RemovalSteps(ObjectRounds):
         return [failure] if failure else []
 
     def _end(self, step: ObjectStep, state: ObjectState) -> StepDone | None:
-        """The end of a step that has nothing left to do."""
+        """Returns `StepDone` if the step has nothing left to do, else None."""
         if not state.exists:
             return StepDone(step=step.id, note="is gone", forgets=True)
         if state.uid != step.uid:
@@ -102,7 +102,7 @@ class RemovalSteps(ObjectRounds):
         return None
 
     def _completed(self, run: Run, intent: Intent, effect: Effect) -> list[Entry]:
-        """An object is let go of with the answer. One that is deleted is read until it is gone."""
+        """Completes a release as soon as the API server answers. A deletion stays open until a read shows that the object is gone."""
         step = run.plan.by_id[intent.step]
         assert isinstance(step, ObjectStep)
         if step.action is not ObjectAction.RELEASE:

@@ -1,4 +1,7 @@
-"""Decides whether a deletion goes on waiting: for its object to go, or for the objects that have to go before it."""
+"""Decides how long a deletion waits for its object to disappear, or for the objects that must disappear first.
+
+A `Hold` is a reason to wait, and its `patience` is the timeout.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -16,28 +19,31 @@ from failover.model.text import some
 from failover.planner.objects.proof import dependents
 
 HOLD_S = 30.0
-"""How long a finalizer may hold an object while nothing else goes in its cluster. Nothing is lost by ending the run then: the
-deletion goes on in the cluster, and the same command takes it up."""
+"""How long a finalizer may block an object while no other deletion in the cluster makes progress.
+
+Ending the run then is harmless: the cluster continues the deletion, and repeating the command resumes from there.
+"""
 CONTAINER_S = 60.0
-"""The same for a namespace or a definition: their controllers go through every kind, and the garbage collector needs up to 30 s
-to notice a new one."""
+"""`HOLD_S` for a namespace or CRD. Their controllers go through every kind, and the garbage collector needs up to 30 s to notice a
+new kind.
+"""
 LOAD_BALANCER_S = 120.0
 LOAD_BALANCERS = ("service.kubernetes.io/load-balancer-cleanup", "ingress.k8s.aws/resources")
 """Finalizers that wait for a cloud to take a load balancer down."""
 GRACE_MAX_S = SILENCE_MAX_S - HOLD_S - 2 * ANSWER_MAX_S
-"""The longest grace period of a pod that is waited for. Later the step would count as one whose cluster is silent."""
+"""The longest pod grace period to wait for. After a longer wait, the step's cluster would count as unresponsive."""
 
 
 @dataclass(frozen=True, slots=True)
 class Hold:
-    """Why a step cannot end or begin yet, and for how many seconds that is in order."""
+    """Why a step cannot begin or end yet, and how many seconds it may wait."""
 
     sentence: str
     patience_s: float
 
 
 async def hold_of(port: Cluster, step: ObjectStep, state: ObjectState, *, overdue: bool) -> Hold:
-    """Why an object that was deleted is not gone. `overdue`: it is worth a look at its pods."""
+    """Explains why a deleted object still exists. `overdue`: also inspect the object's pods."""
     what = f"{step.object} in {step.cluster} is being deleted"
     patience_s = CONTAINER_S if outlasts_others(step.object) else HOLD_S
     if state.finalizers:
@@ -64,7 +70,7 @@ def hold_before(step: ObjectStep, first: Sequence[Occupant]) -> Hold:
 
 
 def described(objects: Iterable[Occupant]) -> str:
-    """The first few of them, with their finalizers."""
+    """Lists the first few objects, with their finalizers."""
     return some(
         (
             f"{one.ref} (finalizer {', '.join(one.finalizers)})" if one.finalizers else str(one.ref)
@@ -75,7 +81,9 @@ def described(objects: Iterable[Occupant]) -> str:
 
 
 class Patience:
-    """Measures the waits of one round in one cluster. They begin anew whenever another object is deleted or goes there."""
+    """Times the waits of one batch of steps in one cluster. The timers restart whenever another object there is deleted or
+    disappears.
+    """
 
     def __init__(self, run: Run, now: datetime) -> None:
         self._run, self._now = run, now
@@ -93,7 +101,7 @@ class Patience:
         return (self._now - self._progress).total_seconds() > seconds
 
     def failure(self, step: ObjectStep, hold: Hold) -> StepFailed | None:
-        """The end of a step that may not wait any longer; None while it may. A run that is being aborted does not wait."""
+        """Returns `StepFailed` if the step has timed out, else None. A run that is being aborted does not wait."""
         if not is_stopping(self._run) and not self.is_over(step, hold.patience_s):
             return None
         sentence = f"{hold.sentence}; the same command goes on from there"

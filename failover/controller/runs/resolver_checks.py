@@ -16,7 +16,7 @@ AGAIN_EVERY_S = 10.0
 
 
 class ResolverWatch:
-    """Asks one question at a time for each change. After a restart, unanswered questions are asked again."""
+    """Sends one DNS query at a time for each change. After a restart, unanswered queries are sent again."""
 
     def __init__(self, context: Context) -> None:
         self._context = context

@@ -1,4 +1,4 @@
-"""Replaces an application's pods after its database has moved, and waits until it works with the new writer."""
+"""Restarts an application's pods after its database has moved, and waits until the application works with the new primary."""
 
 from collections.abc import Callable, Sequence
 
@@ -86,7 +86,7 @@ class RestartSteps:
             await context.ports.clock.sleep(POLL_S)
 
     async def _lacks(self, run: Run, step: WaitServedStep, waited_s: float) -> tuple[str, str]:
-        """(Why it does not serve yet, what was seen)."""
+        """Returns why the application does not serve yet ("" if it does), and a note for the completed step."""
         context = self._context
         application = next((one for one in context.policy.applications if one.name == step.served), None)
         if refs := application.workloads_at(step.cluster) if application is not None else ():

@@ -1,4 +1,8 @@
-"""Changes the roles of a database's members. It looks before every change, and again afterwards: an answer to a change proves nothing."""
+"""Fences, demotes and promotes database members.
+
+Reads each member's state (a `look`) before and after every change, because an accepted request does not prove that the role
+changed.
+"""
 
 from failover.controller.runs.apply_changes import apply_changes, done, settled
 from failover.controller.runs.raise_fence import FenceRaiser
@@ -40,7 +44,9 @@ class RoleSteps:
             await self._look_and_act(run, step, database)
 
     def _begins_switchover(self, step: DatabaseStep, database: Database) -> bool:
-        """Whether the step is the first to disturb a writer that works. A switchover that was interrupted has to be completed."""
+        """Whether the step is the first to disturb a working primary. False for an interrupted switchover, which must be
+        completed.
+        """
         first = DatabaseAction.DEMOTE if database.driver.demotes_first else DatabaseAction.PROMOTE
         if step.way is not Way.PLANNED or step.action is not first:
             return False
@@ -135,7 +141,7 @@ class RoleSteps:
 
 
 def shows_change(step: DatabaseStep, look: Look) -> bool:
-    """Whether the member's settings are those that the step asks for. The wait that follows sees the role itself."""
+    """Whether the database member is configured as the step requires. The following wait step verifies the actual role."""
     if step.action is DatabaseAction.FENCE:
         return look.configured is MemberRole.STOPPED
     if step.action is DatabaseAction.PROMOTE:

@@ -1,4 +1,7 @@
-"""Waits until a database's member answers that it is in a state. Silence, and an answer from before the wait, count for nothing."""
+"""Waits until a database member reports a required state, such as caught up or demoted.
+
+Neither a missing answer nor an answer from before the wait counts.
+"""
 
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import wait_began
@@ -11,7 +14,7 @@ from failover.model.replication import FRESH_S, DatabaseState, MemberRole, Membe
 
 POLL_S, SLOW_POLL_S, EAGER_S = 0.2, 1.0, 60.0
 STEADY_S = 1.0
-"""A new writer must answer as one for this long."""
+"""A new primary must report that role for this long."""
 
 
 class RoleWaits:
@@ -74,7 +77,7 @@ def _failed(step: WaitDatabaseStep, code: str, sentence: str) -> StepFailed:
 
 
 def _lacks(until: Until, member: MemberState, state: DatabaseState, since_mono: float) -> str:
-    """Why the answer does not show that state; "" if it does."""
+    """Returns why the database member is not in the state `until`, or "" if it is."""
     look = member.look
     wanted = {
         Until.STOPPED: MemberRole.STOPPED,

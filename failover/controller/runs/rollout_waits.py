@@ -1,4 +1,4 @@
-"""Checks the steps that wait until a version is rolled out, and has served for the soak."""
+"""Checks the steps that wait until a version is rolled out and has stayed healthy for the soak time."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -19,12 +19,14 @@ UNREAD = Readiness(progress=Progress.PENDING, detail="it could not be read")
 LOST_S = 3.0
 """How long an object must be failed, paused or gone before the wait ends: a status lags behind the change that mends it."""
 PATIENCE_S = 15.0
-"""Replaces `SETTLE_S` and `LOST_S` for an object that needs patience. A cluster without its controller costs a deploy this long."""
+"""Replaces `SETTLE_S` and `LOST_S` for objects with `needs_patience`. If the object's controller is missing, a deploy waits this
+long.
+"""
 
 
 @dataclass(slots=True)
 class _Course:
-    """The course of one wait, in monotonic seconds. `states`: all that its pods have been in; each new one is progress."""
+    """The progress of one wait, in monotonic seconds. `states`: every pod state seen so far; each new state counts as progress."""
 
     well_since: float | None = None
     lost_since: float | None = None
@@ -33,14 +35,14 @@ class _Course:
 
 
 class RolloutWaits:
-    """A rollout that fails ends its step at once. One that stands still ends it after the step's deadline."""
+    """Watches rollouts. A failed rollout ends its step at once, and a stalled rollout ends it at the step's deadline."""
 
     def __init__(self, context: Context, reader: ReadinessReader, objects: ObjectWaits) -> None:
         self._context, self._reader, self._objects = context, reader, objects
         self._courses: dict[tuple[RunId, StepId], _Course] = {}
 
     def check(self, run: Run, step: WaitReadyStep, since: float) -> StepDone | StepFailed | None:
-        """The end of the step by readings that were asked for at or after `since`; None while it goes on."""
+        """Returns the step's result, using only reads sent at or after `since`. None while the step still waits."""
         course = self._courses.setdefault((run.id, step.id), _Course())
         ended = self._ended(run, step, course, dict(self._seen(run, step, since)))
         if ended is not None:
@@ -94,7 +96,7 @@ class RolloutWaits:
         return _failed(step, f"{_first(open_) if open_ else unserved} after {waited:.0f} s")
 
     def _unserved(self, step: WaitReadyStep, seen: SeenReadiness) -> str:
-        """During a soak: the verdict by which clients are not served where the version runs; "" if there is none."""
+        """During a soak, describes any verdict that a cluster with the new version does not serve clients. Otherwise ""."""
         with_replicas = {cluster for cluster, _, _ in step.targets}
         with_pods = with_replicas | {cluster for cluster, ref in seen if ref.kind == "DaemonSet"}
         for verdict in self._context.judgement.verdicts if step.soak_s else ():
@@ -110,7 +112,7 @@ class RolloutWaits:
 
 
 def trouble(cluster: ClusterName, ref: ObjectRef, found: Readiness) -> str:
-    """`Deployment/shop/web in east is paused: …`."""
+    """Describes an unready object, for example `Deployment/shop/web in east is paused: ...`."""
     words = {Progress.FAILED: "has failed", Progress.PAUSED: "is paused"}.get(found.progress, "is not ready")
     return f"{ref} in {cluster} {words}: {found.detail}"
 

@@ -1,6 +1,7 @@
 """Drives all unfinished runs: asks the step machine for the next actions and hands them to workers.
 
-Each run has one worker a cluster and one a zone, so that a slow target delays no other. A restart goes on from the journal.
+Each run has one worker per cluster and one per zone, so that a slow target delays no other. After a restart, runs continue from
+the journal.
 """
 
 import asyncio
@@ -139,7 +140,9 @@ class Runner:
                 await self._wait(agenda)
 
     def _busy_with_objects(self, run_id: RunId) -> frozenset[str]:
-        """Workers at work on objects, of which a run may have 100,000: looking at all of them each time would take hours."""
+        """Returns the busy object workers, whose steps are skipped. Scanning a run's 100,000 objects on every pass would take
+        hours.
+        """
         return frozenset(
             worker
             for (owner, worker), task in self._workers.items()
@@ -147,7 +150,9 @@ class Runner:
         )
 
     async def _restart_writers(self, run: Run) -> bool:
-        """Add steps for single writers that this run stopped and cannot start elsewhere. True if there are any."""
+        """Adds steps that restart single writers in their old cluster if they cannot start elsewhere. Returns whether any were
+        added.
+        """
         plan = with_restarts(run) if not self._context.doubt else None
         if plan is None:
             return False

@@ -70,7 +70,7 @@ class ScaleSteps:
             await self._send(run, () if run.plan.prepares and context.deciding else wanted)
 
     async def _after_checks(self, run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
-        """The steps, without the stops of single writers whose clients would follow them to a cluster that fails the check."""
+        """Filters out the steps that stop a single writer whose destination cluster fails the application's check."""
         stops = [step for step in steps if stops_a_writer(step)]
         if not stops:
             return steps
@@ -79,7 +79,7 @@ class ScaleSteps:
         return [step for step in steps if step.id not in held]
 
     def _readable(self, run: Run, cluster: ClusterName, steps: list[ScaleStep]) -> list[ScaleStep]:
-        """Block the steps of unread workloads while there are others: one error would fail the reading of all."""
+        """Blocks the steps of unreadable workloads and returns the others, if there are any: one error would fail the whole read."""
         unread = self._context.observed.unread(cluster, (step.workload for step in steps))
         others = [step for step in steps if step.workload not in unread]
         for step in steps if others else ():
@@ -241,9 +241,9 @@ def value_of(step: ScaleStep, state: WorkloadState) -> int | None:
 
 
 async def still_answered(context: Context, application: ApplicationName, cluster: ClusterName) -> str:
-    """Asks, right before replicas are removed in a cluster, whether steered names still send clients there.
+    """Returns why clients may still reach a cluster whose routing record should be disabled, or "" if nothing shows that.
 
-    Why clients may reach a cluster whose member should get none; "" if nothing shows that.
+    Called right before replicas are removed there. Covers the DNS names that use `steer`.
     """
     observed = context.observed
     names = [

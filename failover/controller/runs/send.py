@@ -1,4 +1,4 @@
-"""Sends one permitted change through its port, and returns what is known about its effect. Unknown stays unknown (I19)."""
+"""Sends one permitted change through its adapter, and returns the outcome. An unknown outcome is never guessed (I19)."""
 
 from dataclasses import dataclass
 from typing import assert_never
@@ -132,7 +132,7 @@ async def _send_records(context: Context, permit: Permit, change: RecordsChange)
 
 
 async def _send_object(context: Context, permit: Permit, change: ObjectChange) -> Effect:
-    """The body is found by its digest only now: neither plan nor journal holds it."""
+    """Applies or removes an object. The body is looked up by digest only now, because neither plan nor journal holds it."""
     cluster = context.ports.clusters.get(ClusterName(change.cluster))
     if cluster is not None and change.action is not ObjectAction.APPLY:
         context.changes.note(change.cluster, context.now().mono)

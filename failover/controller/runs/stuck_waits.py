@@ -16,10 +16,10 @@ StuckRow = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]
 
 
 def cannot_end(context: Context, run: Run, step: WaitReadyStep) -> Refusal | None:
-    """Why the wait cannot end well: without the stuck replicas, fewer would be ready than it needs.
+    """Returns a refusal if so many replicas are stuck that the wait cannot succeed.
 
-    A drain waits on, up to its deadline, because it waits for capacity. A failback first gives a cluster that has just
-    returned `RETURN_GRACE_S`: its pods may have waited through the whole outage.
+    A drain keeps waiting until its deadline, because it waits for capacity. A failback first gives the recovered cluster
+    `RETURN_GRACE_S`, since its pods may have been pending throughout the outage.
     """
     waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
     returns = run.plan.run_kind is RunKind.FAILBACK and waited_s >= RETURN_GRACE_S
@@ -35,7 +35,7 @@ def cannot_end(context: Context, run: Run, step: WaitReadyStep) -> Refusal | Non
 
 
 def _any_waits(context: Context, step: WaitReadyStep) -> bool:
-    """A quick check, because runs ask several times a second."""
+    """Whether any awaited replica is waiting to start. A cheap test, because runs ask several times a second."""
     for cluster, ref, count in step.targets:
         seen = context.observed.inventories.get(cluster)
         state = seen.workload(ref) if seen is not None else None

@@ -1,4 +1,4 @@
-"""Sends an application's check to the clusters that are about to gain its clients, and holds the step back while one fails (I55)."""
+"""Checks an application in the clusters that are about to receive its traffic, and blocks the step while a check fails (I55)."""
 
 import asyncio
 from collections.abc import Iterable
@@ -21,7 +21,7 @@ PATIENCE_S = 60.0
 FAILURES_MIN = 3
 """The number of failed checks in a row before a run gives up, even if it was halted for longer than `PATIENCE_S`."""
 AGAIN_AFTER_S = 2.0
-"""How long the result of a check stands before it is sent again."""
+"""How long a check's result is reused before the check is sent again."""
 PAUSE_S = 0.5
 """The pause of a worker whose step is held back."""
 
@@ -38,14 +38,14 @@ class _Result:
 
 
 class TargetChecks:
-    """Results are kept in memory only: a new leader checks again, with the whole patience."""
+    """Checks target clusters before steps. Results stay in memory only: a new leader checks again, with the full `PATIENCE_S`."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._results: dict[RunId, dict[StepId, _Result]] = {}
 
     async def allow(self, run: Run, step: Step) -> bool:
-        """Whether the step may go now. If not, it is blocked with the cause, and fails once the patience is used up."""
+        """Whether the step may run now. If not, the step is blocked with the cause, and fails after `PATIENCE_S`."""
         context = self._context
         due = checks_before(run, step, published_values(context.policy.fleet.clusters))
         if not due:
@@ -80,7 +80,9 @@ class TargetChecks:
         )
 
     async def _refusal(self, due: DueCheck) -> Refusal | None:
-        """None if the targets pass or are unverified, or if their new clients fail where they are now too."""
+        """Refuses to send clients to a failing cluster. None if the targets pass or are unverified, or if those clients already
+        fail.
+        """
         application = next(
             (one for one in self._context.policy.applications if one.name == due.application), None
         )
