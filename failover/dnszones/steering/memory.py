@@ -1,6 +1,7 @@
-"""The TXT record in which a zone remembers the resting weight or health check of each record that failover has changed.
+"""Reads and writes the TXT record ("memory") that saves the baseline (`resting`) weight or health check of each routing record
+that failover has changed.
 
-It has a line for each such record, for people to read: `v=1 member=north type=A resting-weight=50 set-weight=0 cluster=north-1`.
+Each such record has one readable line: `v=1 member=north type=A resting-weight=50 set-weight=0 cluster=north-1`.
 """
 
 import math
@@ -52,7 +53,7 @@ def memory_key(name: str, record_type: str) -> tuple[str, str]:
 
 
 def line_of(memory: Memory, key: tuple[str, str], cluster: str) -> RememberedValue | None:
-    """The line of a member's record."""
+    """The saved line of a routing record, found by key or else by cluster."""
     by_cluster = (one for one in memory.values() if (one.record_type, one.cluster) == (key[0], cluster))
     return memory.get(key) or next(by_cluster, None)
 
@@ -109,7 +110,7 @@ def unreadable(name: str, record_type: str, error: ValueError) -> str:
 
 
 def resting_values(held: RecordSet, memory: Memory) -> tuple[Resting, ...]:
-    """What the zone remembers of a name with `weights: true`, whose values identify its records."""
+    """The saved baseline weights of a DNS name with `weights: true`, whose records are identified by value."""
     return tuple(
         Resting(value=value, weight=line.resting)
         if line.set_to == weight

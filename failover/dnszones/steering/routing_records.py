@@ -7,7 +7,7 @@ from failover.model.dns_names import absolute_name
 from failover.model.members import Routing, Weight
 
 ALIAS_TTL_S = 60
-"""An alias has no TTL of its own. This is the one of a load balancer."""
+"""An alias has no TTL of its own, so a load balancer's TTL is assumed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,8 +41,8 @@ class RoutingRecord:
 class HealthCheckIds:
     """The ids of an account's health checks.
 
-    `off`: the one of ours that always fails, "" before `dns prepare`. `failing`: all that always fail. `controls`: those
-    that follow a routing control. `unknown`: why the checks were never listed.
+    `off`: failover's own always-failing check, "" before `dns prepare`. `failing`: all checks that always fail. `controls`:
+    checks that follow a routing control. `unknown`: why the checks were never listed.
     """
 
     every: frozenset[str] = frozenset()

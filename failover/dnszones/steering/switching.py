@@ -1,4 +1,6 @@
-"""Translates a change of a steered name into the weight or health check of each record, and the lines that the zone remembers."""
+"""Translates a change of a steered DNS name into each routing record's weight or health check, and the TXT lines that save the
+baseline (`resting`) values.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -11,8 +13,8 @@ from failover.model.records import RecordSet
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Switched:
-    """`records`: those of the clusters' members as they shall be, by type and identifier; changed or not, since a change states
-    all of them. `lines`: the new content of the TXT record.
+    """`records`: the desired routing records of all clusters, changed or not, by type and identifier. `lines`: the new content of
+    the baseline TXT record.
     """
 
     records: dict[tuple[str, str], RoutingRecord]
@@ -20,10 +22,10 @@ class Switched:
 
 
 def switched(after: RecordSet, records: Sequence[RoutingRecord], memory: Memory, off_check: str) -> Switched:
-    """`records`, `memory`: as the zone holds them. A member that somebody has overwritten stays as it is, with its lines.
+    """The records and TXT lines after a change, given the zone's current `records` and `memory`.
 
-    So does the member of a cluster that has left the policy while it was off: only its TXT lines, for A and for AAAA, hold its
-    owner's weights.
+    A routing record that somebody has overwritten stays unchanged, with its lines. So does the record of a cluster that left
+    the policy while disabled, because only its A and AAAA lines still have the owner's weights.
     """
     present, resting = {one.key: one for one in records}, {one.value: one for one in after.resting}
     found: dict[tuple[str, str], RoutingRecord] = {}
@@ -58,7 +60,9 @@ def _with(record: RoutingRecord, weight: Weight, check: str) -> RoutingRecord:
 
 
 def _line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> RememberedValue:
-    """A record that returns never gets more than its own resting weight: that of the other type may be higher."""
+    """The TXT line for a record. A restored weight is capped at the record's own baseline, because A and AAAA baselines may
+    differ.
+    """
     if after.routing is not Routing.WEIGHTED:
         return RememberedValue(
             record_type=own.record_type, identifier=own.identifier, resting=own.check, set_to=off_check

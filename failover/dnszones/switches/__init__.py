@@ -1,4 +1,5 @@
-"""Switches: global load balancers and routing controls, whose members are on or off, or have a traffic dial.
+"""Adapters for global load balancers and routing controls, called "switches" here. Their "members" (pools, endpoints or controls)
+are on or off, or have a traffic dial.
 
-`port.py` says what a vendor has to do, and `zone.py` makes a DNSZone of that. Vendors' SDKs are imported at the first use.
+`port.py` defines the vendor interface, and `zone.py` wraps it as a DNSZone. Vendors' SDKs are imported at the first use.
 """

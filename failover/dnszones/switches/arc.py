@@ -58,7 +58,9 @@ class RoutingControls(Switches):
         return {ANY_NAME: Board(key="panel", positions=positions, ttl=ALIAS_TTL_S, obstacle=obstacle)}
 
     def set(self, board: Board, states: Mapping[str, Weight]) -> None:
-        """One call, so that safety rules see only its result. None is ever overridden, but the wait after our own call is waited out."""
+        """Sets all controls in one call, so that safety rules see only the result. Never overrides a rule, but retries after the
+        wait period of failover's previous call.
+        """
         wait_s = self._rules_wait_until - time.monotonic()
         try:
             self._update(states)
@@ -69,7 +71,7 @@ class RoutingControls(Switches):
             self._update(states)
 
     def touch(self, board: Board, keys: Sequence[str]) -> None:
-        """It never waits: the states would be old afterwards."""
+        """Rewrites the current states. Never waits for a safety rule, because the states would become stale."""
         self._update({key: board.states[key] for key in keys})
 
     def _update(self, states: Mapping[str, Weight]) -> None:
@@ -111,7 +113,7 @@ class RoutingControls(Switches):
         raise ValueError("the list of routing controls does not end")
 
     def _anywhere(self, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
-        """Ask the endpoints in turn. One that fails goes last. A change that may have been made goes to no other."""
+        """Tries the regional endpoints in turn, moving failed ones to the end. A change with an unknown outcome is not retried."""
         failures: list[TargetError] = []
         for region in tuple(self._regions):
             try:

@@ -1,4 +1,4 @@
-"""The boto3 client of an AWS switch, and the translation of its errors."""
+"""Creates the boto3 clients for ARC and Global Accelerator, and translates their errors."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -45,7 +45,7 @@ def open_client(
 def translated(
     error: Exception, entry: Zone, api: str, refusals: Mapping[str, type[TargetError]], *, changes: bool
 ) -> TargetError:
-    """Our error for one of boto3. `refusals`: by the codes that only this API has."""
+    """The TargetError for a boto3 error. `refusals`: error classes for the codes specific to this API."""
     where, target, name = f"zone {entry.name}", entry.name, type(error).__name__
     if isinstance(error, StsFailed | FileNotFoundError | PermissionError) or name in NO_CREDENTIALS:
         return translate(error, where=where, target=target, sent_changes=False)

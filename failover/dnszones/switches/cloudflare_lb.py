@@ -1,4 +1,6 @@
-"""The load balancers of one Cloudflare zone. A pool belongs to the account and is never changed: it leaves one balancer's lists."""
+"""Steers the load balancers of one Cloudflare zone. Pools belong to the whole account and are never edited: failover disables a
+pool by removing it from one load balancer's lists.
+"""
 
 import json
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -26,7 +28,7 @@ from failover.model.zones import Zone
 
 PAGES_MAX = 50
 TTL_S = 30
-"""Cloudflare's default. A proxied balancer has none, and keeps this as a margin."""
+"""Cloudflare's default TTL. Also used as a margin for proxied load balancers, which have none."""
 WEIGHTED = ("random", "least_outstanding_requests", "least_connections")
 Json = Mapping[str, Any]
 
@@ -79,7 +81,7 @@ class _Balancer:
         return pool_layout.switched(resting, off, raised, serving, weighted=self.steering in WEIGHTED)
 
     def resting(self, remembered: Remembered) -> Layout:
-        """The layout of its owner."""
+        """The baseline layout: the owner's configuration without failover's changes."""
         live, ours = self.live, [pool for pool in remembered.rests_on if pool in self.pools]
         if not remembered.note:
             return live
@@ -94,7 +96,9 @@ class _Balancer:
         return pool_layout.as_owner_wants(live, noted, expected, ours)
 
     def successors(self, remembered: Remembered) -> dict[str, str]:
-        """By deleted pool, the one new pool that has its name, or else that has its origins and has joined this balancer."""
+        """Maps each deleted pool to its replacement: the only new pool with the same name, or else with the same origins in this
+        load balancer.
+        """
         found: dict[str, str] = {}
         for old in remembered.known.keys() - self.pools.keys():
             name, *origins = remembered.known[old]
@@ -110,7 +114,7 @@ class _Balancer:
         return found
 
     def _left(self, remembered: Remembered) -> str:
-        """Names the fields from which failover took a pool that is gone, until they have a new one."""
+        """A warning about fields that failback cannot restore, because a disabled pool was deleted and not replaced."""
         gone = remembered.rests_on.keys() - self.pools.keys()
         if not gone or not remembered.note:
             return ""
@@ -197,9 +201,9 @@ class LoadBalancers(Switches):
         }
 
     def set(self, board: Board, states: Mapping[str, Weight]) -> None:
-        """One PATCH, of the fields that differ, which works whether Cloudflare replaces a map or merges it.
+        """Patches the fields that differ, in a way that works whether Cloudflare replaces or merges maps.
 
-        A second one drops the keys that the first has made idle. Clients get the same whether or not it does.
+        A second PATCH removes keys that became redundant. Its failure does not affect clients.
         """
         balancer: _Balancer = board.raw
         unable = [one.key for one in board.positions if not one.weight]
@@ -214,7 +218,7 @@ class LoadBalancers(Switches):
                 self._patch(board, idle)
 
     def touch(self, board: Board, keys: Sequence[str]) -> None:
-        """Names no pool: a list that was read a moment ago could undo another change."""
+        """Rewrites only the description, because rewriting a pool list could undo a concurrent change."""
         self._patch(board, {"description": board.raw.held.get("description") or ""})
 
     def _patch(self, board: Board, fields: Json) -> None:
@@ -225,7 +229,7 @@ class LoadBalancers(Switches):
         )
 
     def _all(self, request: Callable[..., Any]) -> list[Json]:
-        """The SDK takes these lists for single pages. Their answers count pages all the same."""
+        """Reads all pages. The SDK assumes a single page, but the API paginates."""
         found: list[Json] = []
         for page in range(1, PAGES_MAX + 1):
             answer = self._client.ask(partial(request, extra_query={"page": page} if page > 1 else None))

@@ -8,7 +8,7 @@ from failover.model.records import RecordSet
 
 
 def resting_dial(value: str, position: Position, remembered: Remembered) -> Resting | None:
-    """A value that failover did not write is its owner's new baseline."""
+    """A changed dial's baseline, or None. A value that failover did not write becomes the new baseline."""
     dial = next((one for one in remembered.dials if one.key == position.key), None)
     if dial is None or position.dial is None or not position.weight:
         return None

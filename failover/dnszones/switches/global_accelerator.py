@@ -16,7 +16,7 @@ from failover.model.zones import Zone
 API_REGION = "us-west-2"
 PAGES_MAX = 100
 SETTLING_S = 60
-"""Stands in for a TTL: the time that new connections get to follow a dial. AWS states no bound."""
+"""Used instead of a TTL: the time allowed for new connections to follow a dial. AWS states no bound."""
 DIAL_DIGITS = 4
 """The API may keep a dial as a 32-bit float."""
 REFUSALS: dict[str, type[TargetError]] = {

@@ -1,4 +1,6 @@
-"""Makes the record set of a steered name from a board, and from what failover remembers of it."""
+"""Presents a load balancer or control panel (`Board`) and its saved baseline as the record set of a steered DNS name. A "member"
+is a pool, endpoint or routing control.
+"""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -15,7 +17,7 @@ KIND = "switch"
 
 
 def with_cluster_names(steering: Steering, clusters: Collection[str]) -> Steering:
-    """The same, where a cluster that `steer` does not name has the member of its own name."""
+    """A copy of `steering` in which each cluster that `steer` omits uses the routing control with the cluster's name."""
     unnamed = {one: one for one in clusters if one not in steering.identifiers.values()}
     return replace(steering, identifiers=unnamed | dict(steering.identifiers))
 
@@ -27,7 +29,7 @@ def positions_of(held: RecordSet, board: Board) -> dict[str, Position]:
 
 
 def with_standbys_in_turn(board: Board, remembered: Remembered, steering: Steering) -> Board:
-    """Where one member rests on, a safety rule may allow no second: the standbys are ranked in the policy's order."""
+    """Ranks the standby controls in policy order if exactly one control is normally on, since a safety rule may forbid a second."""
     resting = [one for one in board.positions if remembered.rests_on.get(one.key, one.on)]
     if len(resting) != 1:
         return board
@@ -42,7 +44,7 @@ def with_standbys_in_turn(board: Board, remembered: Remembered, steering: Steeri
 
 
 def switched_set(name: str, board: Board, remembered: Remembered, steering: Steering) -> RecordSet:
-    """A member has its owner's weight while it is on, and 0 while it is off, or else its dial. `board` has at least one."""
+    """The record set for a non-empty `board`. Each weight is 0 when off, and otherwise the dial or the owner's weight."""
     records = [
         RoutingRecord(
             record_type=KIND,
@@ -82,7 +84,9 @@ def switched_set(name: str, board: Board, remembered: Remembered, steering: Stee
 
 
 def _resting(value: str, position: Position, remembered: Remembered) -> Resting | None:
-    """A member in its resting state was either put back by somebody else, or by a change that did not end."""
+    """A member's saved baseline, or None. If the member is already at its baseline, somebody else or an unfinished change put it
+    there.
+    """
     rests_on = remembered.rests_on.get(position.key)
     if rests_on is None or (rests_on == position.on and position.key in remembered.pending):
         return None

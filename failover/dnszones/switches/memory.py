@@ -1,4 +1,6 @@
-"""The document in the store that holds a switch's resting states and fences. A switch has no TXT record for them."""
+"""Keeps the baseline states and fences of a global load balancer or routing control in the store, since there is no TXT record to
+hold them.
+"""
 
 import json
 from collections.abc import Awaitable, Callable
@@ -29,14 +31,14 @@ class Memory:
     fences: dict[str, str] = field(default_factory=dict)
 
     def of(self, board: Board) -> Remembered:
-        """Under the keys that its members have now."""
+        """The board's saved baseline, with the current keys of recreated members."""
         return self.boards.get(board.key, Remembered()).under(board.successors)
 
 
 class StoredMemory:
-    """Without a `store`, as in commands that only look, it is read from `documents` and cannot be written.
+    """Reads and writes one zone's `Memory`. Without a `store`, as in read-only commands, only reads from `documents`.
 
-    `unknown`: a sentence if those could not be read the last time, so that it was taken to be empty.
+    `unknown`: a message if the last such read failed and an empty `Memory` was assumed.
     """
 
     def __init__(self, entry: Zone) -> None:

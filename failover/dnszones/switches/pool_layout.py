@@ -1,4 +1,7 @@
-"""Where one Cloudflare load balancer names its pools, and how pools go out of there and back. Pure functions."""
+"""Pure functions that remove pools from a Cloudflare load balancer's configuration ("layout") and restore them.
+
+`resting` is the baseline layout. A "place" is a region, country or point of presence with its own pool list.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, TypeAlias
@@ -7,7 +10,7 @@ DEFAULT, FALLBACK, WEIGHTS = "default_pools", "fallback_pool", "random_steering"
 MAPS = ("region_pools", "country_pools", "pop_pools")
 
 Layout: TypeAlias = dict[str, Any]
-"""Those fields of a balancer. Each list of a map has a key of its own, such as `region_pools/WNAM`."""
+"""A load balancer's pool fields. Each list in a map has its own key, such as `region_pools/WNAM`."""
 
 
 def layout_of(balancer: Mapping[str, Any]) -> Layout:
@@ -88,8 +91,10 @@ def switched(
 
 
 def as_owner_wants(live: Layout, resting: Layout, expected: Layout, ours: Collection[str]) -> Layout:
-    """The layout to return to. What still is as failover left it (`expected`) returns to `resting`; the owner's later edits stay,
-    and only the pools that failover has switched (`ours`) get their old places in them. A place that the owner has deleted stays deleted.
+    """The layout to restore at failback.
+
+    Fields that are as failover left them (`expected`) return to the baseline (`resting`). The owner's later edits and deletions
+    are kept: in an edited list, only the pools that failover changed (`ours`) regain their positions.
     """
     found = {}
     for key in dict.fromkeys([*resting, *live]):

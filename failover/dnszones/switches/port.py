@@ -1,4 +1,8 @@
-"""The port of a switch: lists the members of names, and sets them."""
+"""The interface that each vendor of global load balancers or routing controls ("switches") implements.
+
+A `Board` is one load balancer, profile or control panel. Its "members" are pools, endpoints or routing controls, each described
+by a `Position`.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -10,16 +14,16 @@ from failover.model.members import Weight
 from failover.model.zones import Zone
 
 ANY_NAME = ""
-"""The name of a board that does not know under which name clients reach it."""
+"""Used as the DNS name of a board whose vendor does not report one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Position:
-    """One member. `key`: the vendor's lasting id; `name`: what people and `steer` call it.
+    """The state of one pool, endpoint or routing control. `key`: the vendor's stable id. `name`: as used in `steer`.
 
-    `weight`: its owner's, while it is on; 0 if it gets no clients even then, and failover leaves it as it is. `rank`: of the
-    members that are on, only those with the lowest get clients. `fault`: why it gets no clients, or may get none. `resource`:
-    Terraform's, where members have their own. `dial`: its percentage, where members have a traffic dial.
+    `weight`: the owner's weight while on; 0 if the member cannot serve even then, and failover leaves it unchanged. `rank`:
+    only enabled members of the lowest rank get traffic. `fault`: why the member may get no traffic. `resource`: its Terraform
+    resource, if any. `dial`: its traffic percentage, if any.
     """
 
     key: str
@@ -35,11 +39,11 @@ class Position:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Board:
-    """The members of one balancer, profile or control panel. `key`: its lasting id.
+    """One load balancer, profile or control panel. `key`: its stable id.
 
-    `obstacle`: why it cannot be steered, with the remedy. `note`: what the vendor's class needs to undo a change; it is stored
-    before the change. `raw`: the vendor's answer, for `set`. `successors`: by its old key, the key of a member that was created
-    again. `left`: a sentence on what no failback will undo. `by_place`: a client's place chooses its member.
+    `obstacle`: why it cannot be steered, with the remedy. `note`: the vendor's undo data, stored before a change. `raw`: the
+    vendor's response, for `set`. `successors`: maps old to new keys of recreated members. `left`: a message about what failback
+    cannot undo. `by_place`: routing depends on the client's location.
     """
 
     key: str
@@ -73,11 +77,11 @@ class Dial:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Remembered:
-    """The resting states of the members that failover has switched on one board.
+    """The baseline states of the members that failover has changed on one board.
 
-    `rests_on`: by member, whether its owner had it on. `pending`: the members of a change that was begun and not seen to end.
-    `known`: by member, its name and then its targets, by which it is recognised under another key. `unable`: those that could
-    not serve at the last change. `dials`: in the place of `rests_on`, where members have them.
+    `rests_on`: whether the owner had each member on. `pending`: members of a change not seen to finish. `known`: each member's
+    name and targets, to recognise it under a new key. `unable`: members that could not serve at the last change. `dials`:
+    replaces `rests_on` for traffic dials.
     """
 
     rests_on: dict[str, bool] = field(default_factory=dict)
@@ -109,13 +113,13 @@ class Switches(ABC):
     per_call = 1
     """The most members that one call sets. It sets all of them or none."""
     restates = False
-    """`touch` has to name states, so it can undo a change that somebody makes in the same moment."""
+    """True if `touch` must send the states, and so could undo a concurrent change."""
     touched = ""
     """Names the fields that the selftest writes again, for its report."""
     by_name = False
-    """Members have no targets, and the board also holds those of other names."""
+    """True if members are matched by name: they have no targets, and several DNS names share the board."""
     hides_off = False
-    """A member that failover has switched off is listed only from what is remembered. By hand, it can be put back in part."""
+    """True if a disabled member is known only from the saved baseline, and a person can partly restore it."""
     requests_per_s, burst = 1.0, 20.0
     hosts: Collection[str] = ()
     """The addresses and host names of the fleet's clusters, for a vendor whose members name their targets otherwise."""
@@ -136,8 +140,8 @@ class Switches(ABC):
 
     @abstractmethod
     def touch(self, board: Board, keys: Sequence[str]) -> None:
-        """Send the call of `set` for these members of a board that was just listed, and leave what clients get as it is."""
+        """Test write access: send the same call as `set` for these members of a freshly listed board, without affecting traffic."""
 
     def spare_ways(self) -> dict[str, str]:
-        """Where the API has several endpoints: by endpoint, why it gives no list, or "". Never raises TargetError."""
+        """Tests each endpoint of an API that has several. Maps the endpoint to its error, or "". Never raises TargetError."""
         return {}

@@ -1,8 +1,8 @@
-"""The DNSZone port over any switch.
+"""Implements DNSZone for any global load balancer or routing control ("switch"). See `port.py` for the terms.
 
-No switch compares before it writes, so the fence is best effort. A change reads and compares, stores the resting states under
-its epoch, checks its permit, writes, reads again, and then stores its fence. The store refuses a deposed controller; one that
-freezes between its last check and its request can still switch a member.
+No vendor has compare-and-swap, so fencing is best effort. A change reads and compares, stores the baseline under its epoch,
+checks its permit, writes, reads again, and stores its fence. The store rejects a former leader, but one that stalls between its
+last check and its request can still make that write.
 """
 
 import asyncio
@@ -61,7 +61,7 @@ def vendor_of(zone: Zone) -> type[Switches]:
 
 
 class SwitchZone(ZoneAdapter):
-    """No name server is asked, so it counts as private."""
+    """A switch as a zone. Counts as private, because no name server is queried."""
 
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)
@@ -102,7 +102,9 @@ class SwitchZone(ZoneAdapter):
         return replace(self._state(steered, applications, boards, memory), read_mono=began)
 
     async def look(self) -> tuple[Boards, Memory]:
-        """The vendor's members and the stored resting states, as of one moment, so that our switching never passes for the owner's. Raises TargetError."""
+        """A consistent snapshot of the vendor's state and the stored baseline, so that failover's changes are never mistaken for
+        the owner's. Raises TargetError.
+        """
 
         async def between_changes() -> tuple[Boards, Memory]:
             async with self._writing:
@@ -175,7 +177,7 @@ class SwitchZone(ZoneAdapter):
         )
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """The one answer of the API."""
+        """Verifies the record sets through the API alone."""
         server = f"{self.entry.provider} API"
         try:
             state = await self.read(record_sets, ())
@@ -190,11 +192,11 @@ class SwitchZone(ZoneAdapter):
         return ()
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """None is seen."""
+        """Empty: fallbacks are not detected here."""
         return ()
 
     async def spare_ways(self) -> dict[str, str]:
-        """By endpoint of the API, why it gives no list, or ""."""
+        """Maps each API endpoint to its error, or ""."""
         return await self._requests.call(self.vendor.spare_ways)
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
@@ -220,7 +222,9 @@ class SwitchZone(ZoneAdapter):
         return self._requests.turn(3)
 
     async def change(self, permit: Permit, change: ZoneChange) -> None:
-        """Switch on, then off. Raises OutcomeUnknown once a part may have been made, and before that the port's other errors."""
+        """Enables members first, then disables others. Raises OutcomeUnknown once a part may be applied, and before that the usual
+        DNSZone errors.
+        """
         refuse_unsafe_change(self.entry, permit, change)
         if not all(one.after.steered for one in change.changes):
             raise Rejected(f"{self.where}: {self.entry.provider} has only steered names", target=self.name)
@@ -323,10 +327,10 @@ class SwitchZone(ZoneAdapter):
             self.vendor.set(board, states)
 
     async def touch(self, name: str) -> int:
-        """Send the vendor's write for the members of a name's clusters, so that none changes, and read back. Returns their number.
+        """Tests write access with a no-op write to a DNS name's members, and reads back. Returns their number.
 
-        It needs no permit, and no change of this adapter runs beside it. Raises Conflict where another change is in the way or
-        shows afterwards, and the vendor's refusal.
+        Needs no permit, and never overlaps this adapter's changes. Raises Conflict if another change is pending or appears, or
+        the vendor's refusal.
         """
         boards, memory = await self.look()
         held, board = self.record_set(name, boards, memory), self._board(name, boards)
