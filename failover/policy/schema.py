@@ -29,7 +29,7 @@ UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 
 
 def json_schema() -> dict[str, Any]:
-    """One schema; a document is one of its kinds."""
+    """Returns a single schema that accepts every kind of policy document."""
     union = (
         FleetDocument
         | JoinedClusterDocument
@@ -63,7 +63,7 @@ def duration_text(seconds: float) -> str:
 
 
 def schema_text() -> str:
-    """What the committed file holds."""
+    """Returns the expected text of the committed schema file."""
     return json.dumps(json_schema(), indent=1, sort_keys=True) + "\n"
 
 

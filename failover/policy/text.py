@@ -23,7 +23,7 @@ UNMARKED = (
 
 
 class NotText(ValueError):
-    """Bytes that are no text in their encoding. `line` and `column`, from 1: the first of them."""
+    """The bytes are invalid in the file's encoding. `line` and `column` locate the first invalid byte, counting from 1."""
 
     def __init__(self, sentence: str, line: int, column: int) -> None:
         self.line, self.column = line, column
@@ -50,17 +50,17 @@ _ODD_SPACE = re.compile(f"(\"(?:[^\"\\\\\n]|\\\\.)*\"|'[^'\n]*'|#.*)|[{_ODD}]")
 
 
 def odd_spaces(text: str) -> list[int]:
-    """Where characters stand that look like a space, or like nothing, and are none to YAML; not in quotes and comments."""
+    """Returns the offsets of space-like or invisible characters that YAML does not treat as spaces, outside quotes and comments."""
     return [match.start() for match in _ODD_SPACE.finditer(text) if match[1] is None]
 
 
 def with_plain_spaces(text: str) -> str:
-    """The text with a space for each of these."""
+    """Replaces each character that `odd_spaces` finds with an ASCII space."""
     return _ODD_SPACE.sub(lambda match: match[1] or " ", text)
 
 
 def odd_space_warning(file: str, text: str, odd: list[int]) -> Problem:
-    """`odd`: where characters stand that look like spaces."""
+    """Returns a warning about the space-like characters at the offsets `odd`."""
     line, column = Source(file, text).place(odd[0])
     more = f", and {len(odd) - 1:,} more like it" if len(odd) > 1 else ""
     sentence = f"a character that looks like a space (U+{ord(text[odd[0]]):04X}) is read as one{more}"

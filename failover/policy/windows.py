@@ -1,7 +1,6 @@
-"""Evaluates time windows: which one holds now, when it begins, and which beginnings the clock change skips.
+"""Evaluates time windows: which window is active ("holds"), when it started, and which starts daylight saving time skips.
 
-A window begins whenever its cron expression comes due in its time zone. It lasts for its duration in real seconds,
-whatever the clocks do.
+A window starts whenever its cron expression fires in its time zone. Its duration is elapsed time, unaffected by clock changes.
 """
 
 import zoneinfo
@@ -18,7 +17,7 @@ GAP_YEARS = range(2024, 2031)
 
 
 def holding(window: Window, at: datetime) -> datetime | None:
-    """When the window that holds at this moment began; None where none does. Raises CronError."""
+    """Returns when the window started if it is active at `at`, otherwise None. Raises CronError."""
     after = at.astimezone(UTC) - timedelta(seconds=window.duration_s) + timedelta(microseconds=1)
     began = trigger_for(window.cron, window.timezone).get_next_fire_time(None, after)
     return began.astimezone(UTC) if began is not None and began <= at else None
@@ -26,17 +25,17 @@ def holding(window: Window, at: datetime) -> datetime | None:
 
 @lru_cache(maxsize=1024)
 def trigger_for(cron: str, timezone: str) -> Any:
-    """The calendar's trigger of a window. It keeps no state: one for all questions about the same times. Raises CronError."""
+    """Returns the scheduler's trigger for a window. Triggers are stateless, so they are cached and shared. Raises CronError."""
     return trigger_of(cron, timezone)
 
 
 def active(application: Application, at: datetime) -> Window | None:
-    """The window that holds, or None. The loader refuses windows that overlap."""
+    """Returns the active window, or None. The loader rejects overlapping windows."""
     return next((window for window in application.windows if holding(window, at) is not None), None)
 
 
 def in_gap(window: Window) -> datetime | None:
-    """A local time (without zone) at which it would begin and that the clocks skip; None where there is none."""
+    """Returns a naive local start time of the window that a clock change skips, or None."""
     for begin, end in _gaps(zone_of(window.timezone)):
         at = begin
         while at < end:
@@ -48,7 +47,7 @@ def in_gap(window: Window) -> datetime | None:
 
 @lru_cache(maxsize=1024)
 def _fields(cron: str) -> dict[str, frozenset[str] | None]:
-    """Values of each field, None for every one."""
+    """Returns the values of each cron field, with None for `*`."""
     return {
         name: None if text == "*" else frozenset(text.split(",")) for name, text in translated(cron).items()
     }
@@ -60,13 +59,13 @@ def _fits(cron: str, field: str, value: str) -> bool:
 
 
 def kind_of_day(day: date) -> int:
-    """What a cron expression sees of a day: month, day and weekday, as an index into `due_kinds`."""
+    """Encodes a date's month, day and weekday, the parts that cron can match, as an index into `due_kinds`."""
     return (day.month * 32 + day.day) * 7 + day.weekday()
 
 
 @lru_cache(maxsize=1024)
 def due_kinds(cron: str) -> bytes:
-    """For each kind of day 1 where the expression comes due on it, at whatever time. Raises CronError."""
+    """Returns one byte per `kind_of_day`: 1 if the expression fires at any time on such a day. Raises CronError."""
     fields = _fields(cron)
     either = not any(part.startswith("*") for part in cron.split()[2::2])
     days = [fields["day"] is None or str(day) in fields["day"] for day in range(32)]
@@ -78,7 +77,7 @@ def due_kinds(cron: str) -> bytes:
 
 
 def due_on(day: date, cron: str) -> bool:
-    """It comes due on this local day, at whatever time. Raises CronError."""
+    """Whether the cron expression fires at any time on this local day. Raises CronError."""
     return bool(due_kinds(cron)[kind_of_day(day)])
 
 
@@ -88,7 +87,7 @@ def _due_at(at: datetime, cron: str) -> bool:
 
 @lru_cache(maxsize=64)
 def _gaps(zone: zoneinfo.ZoneInfo) -> tuple[tuple[datetime, datetime], ...]:
-    """(first local time that does not exist, first that does again), as naive local times."""
+    """Returns the ranges of naive local time that clock changes skip, as (first skipped time, next valid time)."""
     found = []
     at, end = datetime(GAP_YEARS[0], 1, 1, tzinfo=UTC), datetime(GAP_YEARS[-1] + 1, 1, 1, tzinfo=UTC)
     while at < end:

@@ -1,4 +1,4 @@
-"""The digests that stand for Secrets in a pushed policy, which never holds their values."""
+"""Computes the digests that replace Secrets in a pushed policy. The values are "withheld": a pushed policy never contains them."""
 
 import hmac
 import json
@@ -9,12 +9,12 @@ from failover.model.objects import Manifest
 
 
 def body_digest(key: bytes, body: str) -> str:
-    """Names an object's body. Without the key, a Secret's value cannot be guessed from it."""
+    """Returns an HMAC of an object's body. Without the key, a Secret's value cannot be guessed from the HMAC."""
     return hmac.new(key, body.encode(), sha256).hexdigest()[:32]
 
 
 def withheld_body(manifest: Manifest, digest: str) -> str:
-    """All that a bundle holds of a Secret."""
+    """Returns the placeholder that a bundle stores for a Secret: only its name, namespace and digest."""
     metadata = {"name": manifest.ref.name, "namespace": manifest.ref.namespace}
     return canonical_json({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "digest": digest})
 

@@ -20,7 +20,7 @@ ADDITIONS_FIRST = (UpdateKind.ADD, UpdateKind.RENAME)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EditedApplication:
-    """The text of one document before and after. `kept`: missing workloads that stay, because it would have none left."""
+    """A document's text before and after editing. `kept`: missing workloads left in place so the application is not empty."""
 
     name: ApplicationName
     before: str
@@ -44,7 +44,7 @@ def edit_file(
 
 
 def _is_ours(root: Node) -> bool:
-    """Argo CD has a kind `Application` too."""
+    """Whether the document belongs to failover. Argo CD has a kind `Application` too."""
     return _scalar(root, "apiVersion").startswith("failover/")
 
 

@@ -1,4 +1,4 @@
-"""Says what a person probably did where a text is not YAML: the parser only tells what it did not find."""
+"""Explains YAML syntax errors by their likely cause, such as a tab or a missing quote. The parser only says what it expected."""
 
 import re
 
@@ -22,7 +22,7 @@ _RESERVED = {
 
 
 def stopped_at(error: yaml.MarkedYAMLError) -> int:
-    """Where a parser stopped, from where it began."""
+    """Returns the offset of the error, relative to where the parser started."""
     mark = error.problem_mark or error.context_mark
     return mark.index if mark is not None else 0
 
@@ -30,7 +30,10 @@ def stopped_at(error: yaml.MarkedYAMLError) -> int:
 def explained(
     source: Source, base: int, error: yaml.MarkedYAMLError, *, quoting: bool = True
 ) -> tuple[int, str]:
-    """Where a text is not YAML, and why. `base`: where in the text the parser began. `quoting`: the sentence may hold values."""
+    """Returns the offset and explanation of a syntax error.
+
+    `base`: the offset at which the parser started. `quoting`: whether the message may quote values.
+    """
     at = base + stopped_at(error)
     conflict = _CONFLICT.search(source.text)
     if conflict is not None and conflict.start() <= at:
@@ -43,7 +46,7 @@ def explained(
 
 
 def _cause(source: Source, at: int, opened: int, context: str, problem: str) -> tuple[int, str]:
-    """`opened`: where the parser began what it could not end."""
+    """Returns the offset and likely cause of an error. `opened` is the start of the construct that the parser could not finish."""
     if "quoted scalar" in context:
         return _quoted(source.text, at, opened, problem)
     if "simple key" in context:

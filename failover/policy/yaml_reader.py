@@ -19,7 +19,7 @@ from failover.policy.yaml_mistakes import HALF_A_CHARACTER, explained, stopped_a
 
 DOCUMENTS_MAX = 2000
 PROBLEMS_MAX = 100
-"""Of one file; who sees that many begins with the first."""
+"""The most problems reported for one file, because a longer list would not help."""
 
 PARSER: Any = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
 _DOCUMENT = re.compile(r"^---(?=[ \t\r\n]|\Z)", re.MULTILINE)
@@ -27,9 +27,9 @@ _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
 def read_text(name: str, text: str) -> tuple[list[Marked], list[Problem]]:
-    """All documents of a text, and everything that is wrong with it.
+    """Returns all documents and problems in a text.
 
-    What is not YAML costs its own document (it is there as `unread`); reading goes on at the next `---`.
+    A document with a syntax error becomes an `unread` placeholder, and reading resumes at the next `---`.
     """
     reading = TextReader(name, text, POLICY)
     reading.read()
@@ -41,7 +41,7 @@ class _Stop(Exception):
 
 
 class TooDeep(Exception):
-    """`index`: where, from where the parser began."""
+    """The nesting is too deep. `index` is the offset from where the parser started."""
 
     def __init__(self, index: int) -> None:
         self.index = index
@@ -49,7 +49,7 @@ class TooDeep(Exception):
 
 
 class TextReader:
-    """One text as it is read: what was found, and what is wrong."""
+    """Reads one YAML text, and collects its documents and problems."""
 
     def __init__(self, name: str, text: str, dialect: Dialect) -> None:
         self._source = Source(name, text)
@@ -64,7 +64,7 @@ class TextReader:
         self.problems: list[Problem] = []
 
     def refuse(self, at: int | None, sentence: str) -> None:
-        """Note what is wrong at a place in the text (None: with all of it). Raises _Stop where there is too much."""
+        """Records a problem at offset `at`, or for the whole file if None. Raises _Stop after too many problems."""
         line, column = self._source.place(at) if at is not None else (0, 0)
         self.problems.append(Problem(file=self._source.file, line=line, column=column, sentence=sentence))
         if len(self.problems) >= PROBLEMS_MAX:
@@ -76,7 +76,7 @@ class TextReader:
         raise _Stop
 
     def read(self) -> None:
-        """Every document; after one that is not YAML, on from the next `---`."""
+        """Reads all documents. After a syntax error, resumes at the next `---`."""
         try:
             self._replace_control_characters()
             while self._read_from(self._base):
@@ -85,7 +85,7 @@ class TextReader:
             self.documents.append(unread(self._source))
 
     def _replace_control_characters(self) -> None:
-        """Put a space for each character that YAML does not allow; each line that has one is told."""
+        """Replaces characters that YAML forbids with spaces, and reports each affected line."""
         unwanted, last = yaml.reader.Reader.NON_PRINTABLE, 0
         for match in unwanted.finditer(self._source.text):
             line, _ = self._source.place(match.start())
@@ -97,7 +97,7 @@ class TextReader:
             self._source.text = unwanted.sub(" ", self._source.text)
 
     def _read_from(self, base: int) -> bool:
-        """Documents up to the end, or to what is not YAML: then True, and `_base` is where the next document may begin."""
+        """Reads documents until the end or a syntax error. Returns True if another document follows the error, at `_base`."""
         text = self._source.text
         parser = PARSER(text[base:])
         self._begun = base
@@ -169,7 +169,9 @@ class TextReader:
         return text
 
     def _tag(self, tag: str) -> str:
-        """A text that begins with ! is one to YAML, so that a password may be."""
+        """Returns the error for a tag. Omits the tag in files with secrets, because YAML reads a password starting with ! as a
+        tag.
+        """
         return (
             f"the tag {tag} is not allowed"
             if not self._dialect.secret
@@ -213,7 +215,7 @@ class TextReader:
         return found, spots
 
     def _read_for_problems(self, parser: Any, event: Any) -> None:
-        """Read a value that belongs nowhere."""
+        """Reads and discards a value, only to report its problems."""
         marked = self._marked
         holes, partial = set(marked.holes), set(marked.partial)
         self._path.append("")

@@ -1,6 +1,6 @@
-"""Probes of endpoints and API servers: which to send, when, and what an answer or an error means.
+"""Probes endpoints and API servers: decides which probes to send and when, and classifies responses and errors.
 
-May not live here: votes and verdicts (health), credentials, and anything that changes the outside world.
+This package must not contain votes and verdicts (see `health`), credentials, or anything that changes external systems.
 """
 
 from failover.probes.addresses import refusal_of

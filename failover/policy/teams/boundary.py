@@ -1,4 +1,4 @@
-"""Checks a team's push against the `team` field of the platform's Application. Whatever that does not allow is refused."""
+"""Checks a team's push against its "boundary": the `team` field of the platform's Application. Anything not allowed is refused."""
 
 import json
 import re
@@ -72,7 +72,7 @@ class BoundaryCheck:
                 yield ("workloads", number, "placement"), "needs `team.fields: [placement]`"
 
     def _of_object(self, team: Team, item: Manifest, written: Written) -> Iterator[Problem]:
-        """Checks the bodies that clusters get, so an override cannot add what the file may not say."""
+        """Checks the final body for each cluster, so that an override cannot add a forbidden field."""
         faults = list(self._of_identity(team, item)) or list(self._of_body(team, item, item.body))
         yield from (written.problem(path, sentence) for path, sentence in faults)
         overrides = team.merged.document.spec.overrides
@@ -123,7 +123,7 @@ class BoundaryCheck:
         yield from self._of_targets(team, ref, data)
 
     def _of_targets(self, team: Team, ref: ObjectRef, data: dict[str, Any]) -> Iterator[Breach]:
-        """In a shared namespace, an autoscaler or a Rollout could name the workload of another application."""
+        """Rejects an autoscaler or Rollout that targets another application's workload in a shared namespace."""
         for field in ("scaleTargetRef", "workloadRef", "targetRef"):
             target = value_at(data, "spec", field)
             if not isinstance(target, dict):

@@ -21,7 +21,7 @@ _HOST_LISTS = {
 
 
 def hosts_of(ref: ObjectRef, data: dict[str, Any]) -> Iterator[tuple[Path_, str]]:
-    """A rule without a host claims EVERY_HOST."""
+    """Yields (path, host) for each host that an object claims. A rule without a host claims EVERY_HOST."""
     if ref.kind == "Ingress":
         for at, rule in entries((), data, "spec", "rules"):
             yield (*at, "host"), str(value_at(rule, "host") or EVERY_HOST)

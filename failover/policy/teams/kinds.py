@@ -12,7 +12,7 @@ ORDINARY_KINDS = {
     "networking.k8s.io": ("Ingress", "NetworkPolicy"),
     "policy": ("PodDisruptionBudget",),
 }
-"""By API group."""
+"""The kinds that every team may deploy, by API group."""
 
 
 def kind_name(ref: ObjectRef) -> str:
@@ -26,7 +26,7 @@ def may_deploy_kind(boundary: TeamDocument, ref: ObjectRef) -> bool:
 
 
 def namespace_of(ref: ObjectRef) -> str:
-    """A Namespace counts as lying in itself. Returns "" for other cluster-scoped objects."""
+    """Returns the object's namespace, a Namespace's own name, or "" for other cluster-scoped objects."""
     return ref.name if (ref.group, ref.kind) == ("", "Namespace") else ref.namespace
 
 

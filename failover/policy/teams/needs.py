@@ -77,7 +77,7 @@ def needs_of(ref: ObjectRef, data: dict[str, Any], namespaces: Collection[str]) 
 
 
 def _is_pod(ref: ObjectRef, path: Path_, value: dict[str, Any]) -> bool:
-    """A template counts without containers too, because an apply merges it into the live object."""
+    """Whether a value is a pod spec. A template without containers counts too, because an apply merges it into the live object."""
     if ref.is_custom:
         return any(isinstance(value.get(name), list) for name in _CONTAINERS)
     return path[-2:] == ("template", "spec") or (ref.kind, path) == ("Pod", ("spec",))
@@ -136,7 +136,7 @@ def _of_security(path: Path_, context: Any) -> Iterator[NeededPermission]:
 def _of_references(
     path: Path_, holder: dict[str, Any], namespaces: Collection[str]
 ) -> Iterator[NeededPermission]:
-    """A route may name a Gateway elsewhere, because the Gateway's `allowedRoutes` decide whether it attaches."""
+    """Finds references to other namespaces. A route's Gateway is exempt, because the Gateway's `allowedRoutes` control access."""
     own = (None, "", *namespaces)
     is_gateway = path[:2] == ("spec", "parentRefs") and holder.get("kind", "Gateway") == "Gateway"
     if holder.get("namespace") not in own and not is_gateway:

@@ -1,6 +1,6 @@
-"""Lays teams' pushes over the platform's Applications, and assembles their manifests for the present clusters.
+"""Merges teams' pushes into the platform's Applications, and assembles their manifests for the current clusters.
 
-This happens at each load, so a cluster that the platform adds to a placement needs no new push by the team.
+The merge happens at each load, so a team need not push again when the platform adds a cluster to a placement.
 """
 
 import json

@@ -26,7 +26,7 @@ class TeamPush:
     file: str
     text: str
     namespace: str
-    """For the objects that name none. A chart was rendered for this namespace."""
+    """The default namespace for objects without one. A chart was rendered for this namespace."""
     objects: tuple[PushedObject, ...]
     fields: tuple[str, ...] = ()
     """The fields of `text` that the controller has accepted as the team's. The others only repeated the platform's values."""

@@ -22,14 +22,14 @@ from failover.policy.withheld import body_digest
 
 LoadBundle = Callable[[Bundle], LoadResult]
 BYTES_MAX = 4 << 20
-"""Of one push. The store keeps 21 of each application."""
+"""The maximum size of one push. The store keeps 21 pushes per application."""
 DEPTH_MAX = 100
 PROBLEMS_SHOWN = 100
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Accepted:
-    """`push` is fit for the store. `secrets` are the bodies of its Secrets, which must stay in memory."""
+    """An accepted push. `push` is safe to store. `secrets` are the bodies of its Secrets, which must be kept only in memory."""
 
     push: TeamPush
     result: LoadResult
@@ -78,7 +78,7 @@ def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: Load
 def accept_again(
     bundle: Bundle, push: TeamPush, *, load: LoadBundle, found: Iterable[Problem] = ()
 ) -> Accepted:
-    """Checks a push against today's boundary, as a rollback needs. Raises PolicyError, Refused."""
+    """Checks a push against the current `team` field, for example before a rollback. Raises PolicyError, Refused."""
     result = load(with_push(bundle, push))
     team = team_named(result, push.application)
     if problems := in_order({*found, *BoundaryCheck(result).problems(team)}):
@@ -151,9 +151,9 @@ def _outline(secret: Written, name: tuple[str, str], digest: str) -> str:
 
 
 def undone_pushes(before: LoadResult | None, bundle: Bundle, load: LoadBundle) -> dict[str, tuple[str, ...]]:
-    """Returns the teams' pushes in `bundle` that its platform files do not keep, each with the reasons.
+    """Returns the team pushes in `bundle` that its platform files would invalidate, each with the reasons.
 
-    Only new problems count, so stricter rules in a later release block no push of the platform.
+    Only new problems count, so stricter rules in a later release never block a push by the platform.
     """
     try:
         after = load(bundle)
