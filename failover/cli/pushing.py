@@ -39,7 +39,7 @@ def both_policies(place: Place, edits: Mapping[str, str] | None = None) -> tuple
 
 
 def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> None:
-    """Manifests that stay as they were pushed are not rendered again. Raises Stop."""
+    """Raises Stop if a change requires rendering manifests whose folder is not on this machine."""
     old, new = (documents_by_name(one, "Application") for one in (held, bundle)) if absent else ({}, {})
     for name in sorted(old.keys() & new.keys() & set(absent)):
         if changed := [key for key in RENDERING if old[name]["spec"].get(key) != new[name]["spec"].get(key)]:
@@ -64,7 +64,7 @@ def foreseen_changes(place: Place, before: Bundle, after: Bundle) -> list[Policy
 
 
 def _consequences(place: Place, before: Bundle, after: Bundle) -> list[api.Data]:
-    """Empty if the controller cannot tell what is at stake, as an older one: the difference is still shown."""
+    """Return the consequences of a push. Empty if the controller cannot supply the data, for example an older version."""
     if not before.files or before.files == after.files:
         return []
     try:
@@ -110,7 +110,7 @@ def rollback(
     undoes: Sequence[str],
     output: render.Format,
 ) -> None:
-    """`revision`: 0 for the one before the last."""
+    """Push an earlier revision again. `revision` 0 means the revision before the latest."""
     held = fetch_policy(place)
     if not revision and held.revision < 2:
         raise Stop(exit_codes.USAGE, "there is no earlier revision of the policy")

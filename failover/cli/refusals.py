@@ -9,7 +9,7 @@ from failover.model.text import without_name
 
 REFUSED = "refused, nothing was changed:"
 WITH_OWN_REMEDY = frozenset({"no-team", "team-boundary", "team-push"})
-"""The sentences of these refusals say what allows the command."""
+"""Refusals whose own message already says how to get the command allowed."""
 
 
 def refusal_text(
@@ -40,7 +40,7 @@ def further_rules(reasons: Sequence[str]) -> list[str]:
 
 
 def stop_for(answer: dict[str, Any]) -> Stop:
-    """The exit that a refusal or an error stands for."""
+    """Convert the controller's refusal or error into a Stop with the matching exit code."""
     if "refusals" in answer:
         return Stop(
             exit_codes.REFUSED,

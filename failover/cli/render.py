@@ -19,9 +19,9 @@ from failover.model.text import one_line
 
 GAP = "  "
 NARROWEST, ROOMY = 12, 40
-"""Characters that the last column of a table keeps at least, and that it gets before optional columns are shown."""
+"""The last column's minimum width, and the width that it must have before optional columns are shown."""
 ENTER_SCREEN, LEAVE_SCREEN = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
-"""The terminal's second screen, without a cursor; and back."""
+"""Escape codes that enter and leave the terminal's alternate screen, hiding the cursor meanwhile."""
 HOME, CLEAR_LINE, CLEAR_BELOW = "\x1b[H", "\x1b[K", "\x1b[J"
 
 
@@ -44,7 +44,7 @@ class Colour(StrEnum):
 
 
 class Coloured(str):
-    """Text that has a colour where the terminal has colours. The text alone says everything."""
+    """Text that is coloured if the terminal supports it. The meaning must be clear without the colour."""
 
     colour: Colour
 
@@ -71,7 +71,7 @@ class TextPage(io.StringIO):
         self.screen = screen
 
     def getvalue(self) -> str:
-        """As the screen gets it."""
+        """Return the text with terminal escape codes in place of colour marks."""
         return terminal_text(self.collected())
 
     def collected(self) -> str:
@@ -95,7 +95,7 @@ def screen(stream: TextIO | None = None) -> Screen:
 
 
 def is_machine_format(output: Format) -> bool:
-    """Whether a program reads it."""
+    """Whether the format is JSON or YAML."""
     return output in (Format.JSON, Format.YAML)
 
 
@@ -179,9 +179,7 @@ def _cell(item: object) -> str:
 _PRIVATE = 0xF0000 + int.from_bytes(os.urandom(2)) % 0xFF00
 _COLOUR_MARKS = {colour: chr(_PRIVATE + number) for number, colour in enumerate(Colour, start=1)}
 _RESET_MARK = chr(_PRIVATE)
-"""Characters that stand for escape codes until the text is written. They differ in each process, so that text from outside holds
-none.
-"""
+"""Placeholders for escape codes until the text is written. They are random per process, so untrusted text cannot forge them."""
 _CODES = {_RESET_MARK: "\x1b[0m", **{mark: f"\x1b[{colour}m" for colour, mark in _COLOUR_MARKS.items()}}
 
 
@@ -196,14 +194,14 @@ def _is_shown_whole(text: str) -> bool:
 
 
 def terminal_text(text: str) -> str:
-    """Text as a terminal may get it: of all that steers one, only line ends and our own colours are left."""
+    """Make text safe for a terminal: replace control characters with spaces, except newlines and failover's own colours."""
     if _is_shown_whole(text):
         return text
     return "".join([one if one.isprintable() or one == "\n" else _CODES.get(one, " ") for one in text])
 
 
 def paragraph(text: str, *, indent: str = "", hanging: str = "  ") -> None:
-    """Write a sentence, wrapped between words on a terminal. `hanging`: what further lines are indented by besides."""
+    """Write text, word-wrapped on a terminal. `hanging`: the extra indent of continuation lines."""
     shown = screen()
     for item in _wrapped(text, indent, hanging, shown):
         line(paint(item, text.colour, shown) if isinstance(text, Coloured) else item)
@@ -224,13 +222,13 @@ def _wrapped(text: str, indent: str, hanging: str, to: Screen) -> list[str]:
 
 
 def line(text: str = "") -> None:
-    """Write one line of data. Line ends at its beginning make empty lines; any other came from outside and is a space."""
+    """Write one line of data. Leading newlines give empty lines; other newlines are untrusted and become spaces."""
     bare = text.lstrip("\n")
     out(text[: len(text) - len(bare)] + bare.replace("\n", " ") + "\n")
 
 
 def block(text: str) -> None:
-    """Write several lines that we have written ourselves."""
+    """Write trusted multi-line text, keeping its line breaks."""
     out(text.strip("\n") + "\n")
 
 
@@ -283,5 +281,5 @@ def print_message(text: str) -> None:
 
 
 def hang_up() -> None:
-    """Write nothing more, also not at the end of the process: the reader of our data has gone away (`| head`)."""
+    """Discard all further output, even at exit, after the pipe's reader has closed it (`| head`)."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

@@ -1,4 +1,4 @@
-"""Shows the plan of a drill, starts it and follows it by the journal; or stops it."""
+"""`drill run` and `drill stop`: shows a drill's plan, starts or stops the drill, and prints its progress from the journal."""
 
 import sys
 import time
@@ -24,7 +24,7 @@ HOW_TO_GO_ON = "Watch it: `failover drill list`. Turn it home: `failover drill s
 
 
 def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, output: render.Format) -> int:
-    """Returns the exit code. A program reads one document: the report, or the plan if no drill was started."""
+    """Run a drill and return the exit code. JSON or YAML output is one document: the report, or the plan if nothing started."""
     planned = command(place, api.DRILL_PLAN, request, read_only=True)
     if dry_run or planned["refusals"]:
         show_drill_plan(planned, output)
@@ -52,7 +52,7 @@ def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, 
 
 
 def _follow(place: Place, drill: str, after: int) -> None:
-    """Returns at the drill's end. Raises Stop if it goes on unseen."""
+    """Print progress until the drill ends. Raises Stop if the drill can no longer be followed."""
     dead_s = follow_run.DEAD_S if place.remote is None else follow_run.REMOTE_DEAD_S
     try:
         with place.reader(patient=True) as reader:

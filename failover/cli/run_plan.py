@@ -82,9 +82,9 @@ def move(
     if_declined: str = NOTHING_CHANGED,
     grant_by: str = "",
 ) -> int:
-    """Plan, show, confirm and start one person's command; follow it to its end. Returns the exit code.
+    """Plan, show, confirm and start a user's command, and follow the run to its end. Returns the exit code.
 
-    `grant_by`: the kubeconfig by which a deploy's missing rights are granted first; "" for none.
+    `grant_by`: the kubeconfig used to grant a deploy's missing permissions first; "" for none.
     """
     request = api.Planning(**vars(SENT_FOR_A_RUN) | vars(request))
     if request.kind in ("deploy", "prune"):
@@ -143,7 +143,7 @@ def end_without_run(answer: Row, kind: str, *, dry_run: bool) -> int | None:
 
 
 def _with_new_rights(place: Place, request: api.Planning) -> Row:
-    """The plan once the API servers have taken in a grant, which each does within a moment."""
+    """Plan again, retrying briefly until the API servers honour the new permissions."""
     for _ in range(GRANT_READ_WITHIN_S):
         answer = command(place, api.PLAN, request)
         if not answer.get("missing_rights"):

@@ -1,4 +1,4 @@
-"""Lets a command without a controller read again where the fault for a missing answer is likely this machine's."""
+"""Retries cluster inventories (`readings`) for a command without a controller, when this machine probably caused the timeout."""
 
 import asyncio
 import time
@@ -10,27 +10,27 @@ from failover.model.policy import Policy
 from failover.model.text import some
 
 LOOK_EVERY_S, STALL_S = 0.1, 0.5
-"""A turn of the event loop that is so late shows a busy machine."""
+"""An event loop that runs `STALL_S` late indicates an overloaded machine."""
 ROUNDS_MAX = 3
-"""For a whole command: a cluster that is dead must not hold a person up for long."""
+"""The retry limit for a whole command, so that a dead cluster does not delay the user for long."""
 
 
 class SlowReadings:
-    """`rounds`: in which clusters were read again. `tell`: gets a sentence for each."""
+    """Retries timed-out inventories. `rounds`: the retries so far. `tell`: receives a message for each retry."""
 
     def __init__(self, observed: ObservedFleet, tell: Callable[[str], None]) -> None:
         self._observed, self._tell = observed, tell
         self._stalled, self.rounds = False, 0
 
     async def watch_pace(self) -> None:
-        """Until it is cancelled."""
+        """Detect stalls of the event loop, until cancelled."""
         while True:
             began = time.monotonic()
             await asyncio.sleep(LOOK_EVERY_S)
             self._stalled |= time.monotonic() - began > LOOK_EVERY_S + STALL_S
 
     async def read_again(self, policy: Policy, asked: Sequence[ClusterName]) -> None:
-        """Those that were silent just now, if this process stood still meanwhile or has read no cluster at all."""
+        """Retry the clusters that just gave no answer, if this process stalled meanwhile or has read no cluster at all."""
         observed = self._observed
         while True:
             stalled, self._stalled = self._stalled, False

@@ -26,7 +26,7 @@ from failover.store.schema import FILE_NAME
 
 ACTS_WITHIN_S = 60.0
 ATTACHED_WITHIN_S = 300.0
-"""The whole journal goes to etcd in this time."""
+"""The time allowed for copying the whole journal to etcd."""
 FOLLOW_WITHIN_S = 20.0
 """How long an attach waits for the other controllers, which may still be dead."""
 
@@ -115,7 +115,7 @@ def _backup_from_afar(place: Place, target: Path) -> int:
 
 
 def in_doubt(stored: str) -> str:
-    """Sets the doubt in a backup's operator state, so that a controller which starts from it waits for `failover resume` (I28)."""
+    """Mark a backup's journal as unverified, so that a controller started from it waits for `failover resume` (I28)."""
     people = People.from_json(stored) if stored else People()
     doubt = (
         f"this store is a backup of {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks what was done since; "
@@ -125,7 +125,7 @@ def in_doubt(stored: str) -> str:
 
 
 def members_of(state: Path) -> tuple[StoreMember, ...]:
-    """None of them unless this directory follows etcd. Raises StoreError."""
+    """Return the etcd members, or () if this state directory does not use etcd. Raises StoreError."""
     if backend_of(state) is not ETCD or (address := noted_address(state)) is None:
         return ()
     from failover.store.etcd.client import Client
@@ -215,7 +215,7 @@ def attach(place: Place, reason: str, *, yes: bool) -> None:
 
 
 def _absent(status: dict[str, Any]) -> list[str]:
-    """The controllers of the policy that neither act nor stand by."""
+    """Return the policy's controllers that are neither leader nor standby."""
     there = {one["vantage"] for one in status["controllers"] if one["state"] in ("acts", "stands by")}
     return [one["name"] for one in status["vantages"] if one["controller"] and one["name"] not in there]
 
@@ -223,7 +223,7 @@ def _absent(status: dict[str, Any]) -> list[str]:
 def _await_status(
     place: Place, epoch: int, within_s: float, holds: Callable[[dict[str, Any]], bool] = bool
 ) -> dict[str, Any] | None:
-    """The first status of a leader with this epoch that `holds`; after the time, the last one, or None if there was none."""
+    """Wait for a status that satisfies `holds`, from a leader of at least `epoch`. On timeout, return the last seen, or None."""
     until, last = time.monotonic() + within_s, None
     while time.monotonic() < until:
         if (last := _status_since(place, epoch) or last) and holds(last):
@@ -233,7 +233,7 @@ def _await_status(
 
 
 def _status_since(place: Place, epoch: int) -> dict[str, Any] | None:
-    """None until a controller acts with this epoch or a later one."""
+    """Return the status once a leader has this epoch or a later one; otherwise None."""
     with suppress(NoStore, Stop), place.reader(patient=True) as reader:
         status = reader.document("status") or {}
         if (status.get("leader", {}).get("epoch") or 0) >= epoch:
@@ -254,6 +254,6 @@ def _ask(place: Place, route: api.Route[api.Q], request: api.Q) -> dict[str, Any
 
 
 def _fences(place: Place, epoch: int) -> dict[str, list[str]] | None:
-    """None until the controller acts with this epoch. Fences of which it says nothing count as not raised."""
+    """Return the fencing progress, or None until a leader has this epoch. Unreported fences count as not raised."""
     status = _status_since(place, epoch)
     return status and dict(status.get("fences") or {"raising": ["the fleet"], "unreached": []})

@@ -8,7 +8,7 @@ from failover.cli.exit_codes import Stop
 
 
 def no_such(what: str, name: str, known: Iterable[str]) -> str:
-    """`there is no application 'shp'; did you mean 'shop'?`, or what there is."""
+    """Return `there is no application 'shp'; did you mean 'shop'?`, or list the known names if none is close."""
     names = sorted(known)
     close = difflib.get_close_matches(name[:120], names, n=1, cutoff=0.6)
     if close:

@@ -1,7 +1,7 @@
-"""Makes commands without a controller take turns: the one at work holds a lock on the state directory.
+"""Lets only one command at a time work without a controller. A `turn` is a lock on the state directory.
 
-The lease alone keeps them safe, but is taken only after the plan. The lock tells a second command before it plans, and tells a
-command from a controller that does not answer. The kernel releases it when its process dies.
+The lease alone ensures safety, but is taken only after planning. The lock stops a second command before it plans, and
+distinguishes a running command from an unresponsive controller. The kernel releases the lock when its process dies.
 """
 
 import fcntl

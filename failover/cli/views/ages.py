@@ -1,4 +1,4 @@
-"""Ages in a status, by the clock of this machine."""
+"""Formats the ages of times in a status, using `cli.clock`."""
 
 from failover.cli import clock
 from failover.status.document import Status

@@ -1,4 +1,4 @@
-"""Shows what `dns discover` has found: a block for each name."""
+"""Shows the results of `dns discover`, with a block for each DNS name."""
 
 import math
 from typing import Any
@@ -13,7 +13,7 @@ COLUMNS = ("CLUSTER", "MEMBER", "WEIGHT", "SHARE", "ROLE", "TARGET")
 
 
 def write_discovery(zone: str, found: dict[str, Any], output: render.Format) -> None:
-    """Names of the fleet and of the policy in full, then briefly the routed names that lead to no cluster."""
+    """Show DNS names of the fleet or policy in full, then a summary of routed DNS names that point to no cluster."""
     if render.data(found, output):
         return
     wide = output is render.Format.WIDE
@@ -57,7 +57,7 @@ def _show_members(members: list[dict[str, Any]], *, wide: bool) -> None:
 
 
 def _show_verdict(row: dict[str, Any]) -> None:
-    """Lines to copy are never wrapped."""
+    """Show a DNS name's problem, suggested policy line and next steps. Lines to copy are never wrapped."""
     if row["reason"]:
         render.paragraph(render.Coloured(row["reason"], render.Colour.RED), indent=INDENT)
     if row["policy"]:

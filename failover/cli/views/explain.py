@@ -1,4 +1,4 @@
-"""`failover explain DOMAIN|APPLICATION`: the votes, rules and runs behind what the status says of one name."""
+"""`failover explain DOMAIN|APPLICATION`: shows the votes, rules and runs behind a domain's or application's status."""
 
 from typing import Any
 
@@ -81,7 +81,7 @@ def explain(status: Status, name: str, output: render.Format) -> None:
 def _overridden_by(
     status: Status, clusters: list[ClusterRow], applications: list[ApplicationRow]
 ) -> list[str]:
-    """The runs that concern these and for which a person overrode rules."""
+    """Describe the runs for these clusters or applications in which a person overrode rules."""
     domains = {domain for item in clusters for domain in domains_of(item)}
     names = {item["name"] for item in applications}
     return [
@@ -92,7 +92,7 @@ def _overridden_by(
 
 
 def _unknown(status: Status, name: str) -> str:
-    """Every name that can be explained."""
+    """Return the error for an unknown name, listing all domains and applications."""
     domains = sorted({one.partition("/")[2] for item in status["clusters"] for one in domains_of(item)})
     applications = [item["name"] for item in status["applications"]]
     return (
@@ -117,7 +117,7 @@ def _superseded(status: Status, applications: set[str], clusters: list[ClusterRo
 
 
 def _survivability(status: Status, applications: set[str], clusters: list[ClusterRow]) -> list[str]:
-    """The latest survivability results for these domains, or for these applications' promises."""
+    """The latest survivability results for these domains, or for these applications' objectives."""
     asked = status.get("survivability")
     if asked is None:
         return []
@@ -285,7 +285,7 @@ def _what_would_verify(item: ApplicationRow) -> str:
 
 
 def _application_in(status: Status, item: PlaceRow, intended: int | None = None) -> None:
-    """One application in one cluster: ready replicas, its own verdict, the latest reading of its workloads."""
+    """Show one application in one cluster: ready replicas, its own verdict, and the latest inventory of its workloads."""
     word = replicas(item["ready"], item["wanted"], item["last_seen"], serves=item["serves"])
     parts = ["never read" if word == "-" else with_age(status, f"{word} ready", inspected=True)]
     parts += [f"{intended} intended"] if intended is not None else []
