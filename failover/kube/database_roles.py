@@ -12,7 +12,7 @@ GROUP, KIND, PLURAL = "postgresql.cnpg.io", "Cluster", "clusters"
 STATUS_PORT = 8000
 FENCED_INSTANCES = "cnpg.io/fencedInstances"
 FENCED_BY_US = "failover/fenced"
-"""Tells our fence from the one that the operator sets and lifts during a demotion."""
+"""Distinguishes failover's fence from the one that the operator sets and lifts during a demotion."""
 ROLE_FIELDS = ("enabled", "self", "primary", "source", "promotionToken")
 """Of `spec.replica`."""
 
@@ -31,7 +31,7 @@ def members_at(policy: Policy, cluster: ClusterName) -> frozenset[ObjectRef]:
 
 
 def is_copy(name: str, replica: Mapping[str, Any] | None) -> bool:
-    """As the operator reads `spec.replica` of the Cluster of this name."""
+    """Whether the Cluster of this name is a standby database, interpreting `spec.replica` as the operator does."""
     if replica is None:
         return False
     if replica.get("enabled") is not None:

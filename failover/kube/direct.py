@@ -1,4 +1,4 @@
-"""Requests by path, for the drivers of databases: objects that the Cluster port does not know, and the pods' proxy."""
+"""Sends raw API requests for database drivers: to objects outside the `Cluster` interface, and to pods through `pods/proxy`."""
 
 import json
 from collections.abc import Awaitable, Callable, Iterable
@@ -19,17 +19,17 @@ from failover.model.rbac import Right
 
 
 def proxy_name(scheme: str, pod: str, port: int) -> str:
-    """The name by which a path and a right of `pods/proxy` know a pod's port."""
+    """The name of a pod's port in `pods/proxy` paths and permissions."""
     return f"{scheme}:{pod}:{port}"
 
 
 def proxy_path(namespace: str, name: str, path: str) -> str:
-    """`name`: of `proxy_name`. `path`: in the pod, with its first slash."""
+    """The API path that proxies to a pod. `name`: from `proxy_name`. `path`: in the pod, with a leading slash."""
     return f"/api/v1/namespaces/{namespace}/pods/{name}/proxy{path}"
 
 
 class DirectRequests:
-    """`identify`: raises unless the kubeconfig still reaches the cluster of this UID."""
+    """Raw requests to one cluster. `identify` raises unless the kubeconfig still reaches the cluster with the given UID."""
 
     def __init__(
         self, transport: Transport, clock: Clock, identify: Callable[[Permit, str], Awaitable[None]]
@@ -53,7 +53,7 @@ class DirectRequests:
     async def send(
         self, permit: Permit, method: str, path: str, body: Any, *, content_type: str = "application/json"
     ) -> dict[str, Any]:
-        """Send a write. Raises Conflict if its permit has expired before the bytes go (I22)."""
+        """Sends a write. Raises Conflict if the permit expires before the request is sent (I22)."""
         return await self._transport.send(
             method, path, body, content_type=content_type, before_send=lambda: self._check(permit)
         )
@@ -77,7 +77,7 @@ class DirectRequests:
         return await self._to_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, None)
 
     async def missing(self, rights: Iterable[Right]) -> list[RightProblem]:
-        """Those of these rights that we lack, with the remedy. Raises TargetError."""
+        """Reports which of these permissions are missing, with the remedy. Raises TargetError."""
         name = ClusterName(self._transport.target)
         remedy = f"join it again, or apply `failover rbac --cluster {name}` there"
         return missing_rights(name, await GrantedPermissions(self._transport).lacking(rights), remedy)

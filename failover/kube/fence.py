@@ -1,4 +1,6 @@
-"""Names and messages of the fence in a cluster: a ConfigMap with the highest epoch, and an admission policy that compares."""
+"""Names and messages of a cluster's fence: a ConfigMap that holds the highest epoch, and an admission policy that rejects writes
+with a lower one.
+"""
 
 from typing import Any
 

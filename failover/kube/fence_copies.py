@@ -1,4 +1,4 @@
-"""Reads and writes a copy: one key of the fence ConfigMap, beside the epoch, which it never changes."""
+"""Reads and writes "copies": data that the controller keeps in extra keys of a cluster's fence ConfigMap. Never changes the epoch."""
 
 from typing import Any
 
@@ -17,7 +17,9 @@ async def read_copy(requests: DirectRequests, key: CopyKey) -> str:
 async def write_copy(
     requests: DirectRequests, permit: Permit, cluster_uid: str, key: CopyKey, before: str, after: str
 ) -> None:
-    """See `Cluster.write_copy`. No admission policy judges this write, so its `resourceVersion` holds the epoch that was compared."""
+    """See `Cluster.write_copy`. No admission policy checks this write, so the epoch is compared here, and `resourceVersion`
+    ensures that it has not changed since.
+    """
     fence, name = await requests.get(FENCE_PATH), permit.target
     if key.fenced and (epoch := epoch_of(fence) or 0) > permit.epoch:
         raise FencedOff(f"{name}: the fence has epoch {epoch}, ours is {permit.epoch}", target=name)

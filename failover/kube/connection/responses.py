@@ -43,7 +43,7 @@ class ListExpired(Unavailable):
 
 
 class BodyTooLarge(aiohttp.ClientPayloadError):
-    """The rest of an answer is not read."""
+    """A response exceeds the size limit. The rest is not read."""
 
 
 class AnswerTooLarge(Unavailable):
@@ -71,7 +71,7 @@ class Forbidden(LocalFault):
 
 
 class MissingRight(Forbidden):
-    """The API server knows us, and does not let us do this."""
+    """The API server authenticated the caller, who lacks the permission for this request."""
 
 
 class NoSuchPath(NotFound):
@@ -158,7 +158,7 @@ def _refusal(target: str, sentence: str, message: str, *, write: bool) -> Target
 
 
 def _right_in(message: str) -> str:
-    """The right that a refusal names, such as `get deployments.apps in namespace shop`; "" if it names none."""
+    """The permission named in a refusal, such as `get deployments.apps in namespace shop`; "" if there is none."""
     found = _RIGHT.search(message)
     if found is None:
         return ""

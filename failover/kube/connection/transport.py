@@ -1,7 +1,7 @@
 """Sends requests to one API server.
 
-`Connection` is the way there, as kubectl would take it: address, path, proxy, certificates and identity. `Transport`
-stands on it and returns JSON objects or our errors.
+`Connection` connects as kubectl would: address, path, proxy, certificates and identity. `Transport` builds on it, and returns
+JSON objects or raises failover's errors.
 """
 
 import json
@@ -25,7 +25,7 @@ from failover.model.ports import Clock
 
 READ_TIMEOUT_S = 10.0
 PATIENCE_S, PATIENCE_FACTOR, PACE_ANSWERS = 3.0, 3, 16
-"""A read that others must not wait for gets `PATIENCE_S`, or a multiple of the slowest of the latest answers."""
+"""A read that must not delay others times out after `PATIENCE_S`, or a multiple of the slowest recent response."""
 WRITE_TIMEOUT_S = 10.0
 CONNECT_TIMEOUT_S = 3.0
 SILENT_SOCKET_S = 30.0
@@ -36,7 +36,7 @@ IDLE_S = 2.0
 """Idle connections close between two inventories: each holds TLS buffers, for each of a hundred clusters."""
 
 BeforeSend = Callable[[], None] | None
-"""Called once the credentials are there, right before the bytes go. It raises to stop the request."""
+"""Called after the credentials are obtained, immediately before sending. Raises to stop the request."""
 
 
 class _Client:
@@ -69,12 +69,12 @@ class ApiResponse:
 
     @property
     def is_from_elsewhere(self) -> bool:
-        """API servers neither redirect nor send web pages."""
+        """Whether something other than an API server answered: API servers neither redirect nor send web pages."""
         return 300 <= self.status < 400 or self.headers.get("Content-Type", "").startswith("text/html")
 
 
 class Connection:
-    """The way to one API server. The client is opened at the first request, inside the event loop."""
+    """The connection to one API server. The client is opened at the first request, inside the event loop."""
 
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self.config = config
@@ -82,7 +82,7 @@ class Connection:
         self._credentials = Credentials(config, clock)
         self._client: _Client | None = None
         self._watching: _Client | None = None
-        """Watches hold their connections, so they have their own, and any number."""
+        """A separate client without a connection limit, because watches keep their connections open."""
 
     async def request(
         self,
@@ -97,14 +97,14 @@ class Connection:
         before_send: BeforeSend = None,
         accept: str = "",
     ) -> ApiResponse:
-        """The answer, whatever its status. A 401 is asked once more with a new credential, if there can be one.
+        """Returns the response, whatever its status. A 401 is retried once if a new credential may be available.
 
-        `path`: as the API server knows it, such as `/readyz`. `timeout_s`: from the connection to the last byte; a
-        credential plugin has its own limit before. `fresh`: through a connection of its own, as a new client. `may_hang`:
-        it takes none of the connections that other requests wait for. `accept`: another format of objects than the whole one.
+        `path`: such as `/readyz`. `timeout_s`: from connecting to the last byte; a credential plugin has its own limit.
+        `fresh`: use a new connection, like a new client. `may_hang`: do not occupy the limited connection pool. `accept`:
+        request a format other than whole objects.
 
-        Raises LocalFault for what is our fault (credentials, certificates, proxy), and else what aiohttp and the system
-        raise: TimeoutError, OSError, EOFError, aiohttp.ClientError.
+        Raises LocalFault for problems with credentials, certificates or the proxy; otherwise TimeoutError, OSError, EOFError or
+        aiohttp.ClientError.
         """
         headers = {"Accept": accept or "application/json, */*", "User-Agent": "failover"}
         if content_type:
@@ -171,7 +171,7 @@ class Connection:
             raise self._refused_by_proxy(error) from None
 
     async def lines(self, path: str, within_s: float) -> AsyncGenerator[bytes]:
-        """The lines of an answer that goes on, as they come. Raises TargetError, also when its time is over."""
+        """Yields the lines of a streaming response. Raises TargetError, also when `within_s` has passed."""
         headers = {"Accept": "application/json", "User-Agent": "failover", "Accept-Encoding": "identity"}
         name, rest = self.config.name, b""
         try:
@@ -267,7 +267,7 @@ class Transport:
 
     @property
     def patience_s(self) -> float:
-        """The time after which a read hangs, by the present pace of this API server."""
+        """After how many seconds a read counts as hanging, based on this API server's recent response times."""
         return min(READ_TIMEOUT_S, max(PATIENCE_S, PATIENCE_FACTOR * max(self._took_s, default=0.0)))
 
     async def get(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> dict[str, Any]:

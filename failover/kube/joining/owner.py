@@ -1,4 +1,4 @@
-"""A cluster as its owner reaches it, with their own rights: what `failover join` finds out there, and what it sets up."""
+"""Inspects and sets up a cluster for `failover join`, with the credentials of the person who runs the command (the "owner")."""
 
 import asyncio
 import base64
@@ -32,7 +32,7 @@ from failover.policy.path_lists import files_of
 APPLY = "application/apply-patch+yaml"
 MANAGER = "failover-join"
 FLEET_MARK, RIGHTS_MARK = "failover/fleet", "failover/rights"
-"""Annotations of our account in a cluster: the fleet that it belongs to, and a digest of the rights that it got last."""
+"""Annotations on failover's ServiceAccount: its fleet, and a digest of the permissions last granted."""
 TOKEN = "failover-token"  # noqa: S105 - the name of a Secret
 ACCOUNT_PATH = f"/api/v1/namespaces/{FENCE_NAMESPACE}/serviceaccounts/{ACCOUNT}"
 ESCALATION = "is attempting to grant RBAC permissions not currently held"
@@ -59,10 +59,10 @@ EXTENSIONS = "extensions"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeLocation:
-    """Where a cluster is, as its nodes say; "" where they do not.
+    """A cluster's location according to its nodes; "" where unknown.
 
-    `nodes`: None where its owner may not read them. `fleet`: the one that it belongs to already, None if the owner may not read that.
-    `rights`: names the rights that our account got last.
+    `nodes`: None if the owner may not read them. `fleet`: the fleet that the cluster already belongs to; None if the owner may
+    not read that. `rights`: digest of the permissions last granted to failover.
     """
 
     uid: str
@@ -76,9 +76,9 @@ class NodeLocation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WayIn:
-    """How clients reach a cluster: by fixed addresses or by a host name, and the port.
+    """A cluster's endpoint: fixed addresses or a host name, and the port.
 
-    `plain_port`: for HTTP, if it has one. `resolved`: the addresses that the name of an endpoint without fixed ones has now.
+    `plain_port`: the HTTP port, if any. `resolved`: the host name's current addresses, for an endpoint without fixed ones.
     """
 
     ipv4: tuple[str, ...] = ()
@@ -101,12 +101,12 @@ def owners_config(kubeconfig: str, context: str) -> ClusterConfig:
 
 
 def rights_name(manifest: str) -> str:
-    """Names the rights that a manifest grants."""
+    """A short digest that identifies the permissions in a manifest."""
     return digest(manifest)[:16]
 
 
 def marked(manifest: str, fleet: str) -> list[dict[str, Any]]:
-    """The documents of a manifest of rights. Our account says whose it is, and which rights these are."""
+    """Parses an RBAC manifest, and annotates the ServiceAccount with the fleet and the manifest's digest."""
     found: list[dict[str, Any]] = list(yaml.safe_load_all(manifest))
     for item in found:
         if item["kind"] == "ServiceAccount":
@@ -115,7 +115,9 @@ def marked(manifest: str, fleet: str) -> list[dict[str, Any]]:
 
 
 def for_an_administrator(objects: Sequence[dict[str, Any]], user: str) -> str:
-    """These objects as a file for `kubectl apply`, with our token. `user`: who may read that, so that they can join."""
+    """These objects and the token Secret as a file for `kubectl apply`. `user` gets permission to read the token, in order to join
+    the cluster.
+    """
     documents = [*objects, TOKEN_SECRET]
     if user:
         rules = [
@@ -155,7 +157,7 @@ class OwnedCluster:
         return await self.reader.uid()
 
     async def look(self) -> NodeLocation:
-        """Where the cluster is, and whose."""
+        """Reads the cluster's location, and which fleet it belongs to."""
         uid = await self.uid()
         account = await self.read(ACCOUNT_PATH)
         marks = ((account or {}).get("metadata") or {}).get("annotations") or {}
@@ -172,7 +174,7 @@ class OwnedCluster:
         )
 
     async def read(self, path: str) -> dict[str, Any] | None:
-        """What stands there, {} for nothing; None where its owner may not read it."""
+        """The object at this path; {} if it does not exist, None if the owner may not read it."""
         try:
             return await self.transport.get(path)
         except NotFound:
@@ -181,7 +183,7 @@ class OwnedCluster:
             return None
 
     async def items(self, path: str) -> list[dict[str, Any]] | None:
-        """All objects of a list, none of a kind that it does not serve; None where its owner may not read them."""
+        """All objects of a list; [] if the cluster does not serve the kind, None if the owner may not read them."""
         found: list[dict[str, Any]] = []
         try:
             await self.reader.read_list(path, RAW, lambda page: found.extend(map(json.decode, page.items)))
@@ -192,13 +194,13 @@ class OwnedCluster:
         return found
 
     async def nodes(self) -> list[dict[str, Any]] | None:
-        """Its nodes as they were at the first question; None where its owner may not read them."""
+        """The cluster's nodes, cached after the first call; None if the owner may not read them."""
         if self._nodes is None:
             self._nodes = await self.items("/api/v1/nodes")
         return self._nodes
 
     async def start_responder(self) -> None:
-        """Start something small that always answers. Its Service comes once its pods are ready. Raises TargetError."""
+        """Starts the pods that answer probes, and creates their Service once they are ready. Raises TargetError."""
         deployment, service = responder_objects()
         for item in (own_namespace(), deployment):
             await self.apply(item)
@@ -230,7 +232,7 @@ class OwnedCluster:
             await self.transport.send("DELETE", path, None)
 
     async def user(self) -> str:
-        """Who its owner is there; "" where the cluster does not say."""
+        """The owner's user name in the cluster; "" if the cluster does not report it."""
         review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
         try:
             answer = await self.transport.send(
@@ -241,7 +243,7 @@ class OwnedCluster:
         return str(((answer.get("status") or {}).get("userInfo") or {}).get("username", ""))
 
     async def way_in(self, namespace: str, service: str) -> WayIn | None:
-        """The way in that the cluster gives a Service; waits for one of type LoadBalancer. None if it gets none."""
+        """The external endpoint of a Service, or None. Waits for a LoadBalancer Service to get its address."""
         for _ in range(int(ADDRESS_WITHIN_S / 0.5)):
             item = await self.transport.get(f"/api/v1/namespaces/{namespace}/services/{service}")
             found, spec = _way_in(item), item.get("spec") or {}
@@ -268,7 +270,7 @@ def _way_in(service: Mapping[str, Any]) -> WayIn | None:
 
 
 def sorted_addresses(addresses: Iterable[str], hostname: str, port: int) -> WayIn:
-    """A way in by these addresses. Raises ValueError for one that is none."""
+    """An endpoint with these addresses, split into IPv4 and IPv6. Raises ValueError for an invalid address."""
     by_version: dict[int, list[str]] = {4: [], 6: []}
     for text in dict.fromkeys(addresses):
         by_version[ipaddress.ip_address(text).version].append(text)
@@ -276,8 +278,8 @@ def sorted_addresses(addresses: Iterable[str], hostname: str, port: int) -> WayI
 
 
 def kubeconfig_of(config: ClusterConfig, token: str, uid: str, context: str) -> str:
-    """A kubeconfig for failover: the owner's way to the API server, with our token. `uid`: the cluster's identity. `context`: how its
-    owner calls it, who may have to clean up there one day.
+    """A kubeconfig with the owner's connection settings and failover's token. `uid`: the cluster's identity. `context`: the
+    owner's name for the cluster, kept for a later cleanup.
     """
     cluster: dict[str, Any] = {"server": config.server}
     if config.ca_pem:

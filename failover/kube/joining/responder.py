@@ -1,4 +1,6 @@
-"""Something small that always answers, for clusters whose way in answers only while an application runs there."""
+"""The responder: two small nginx pods that always answer probes. For clusters whose endpoint answers only while an application
+runs there.
+"""
 
 import asyncio
 from typing import Any
@@ -14,7 +16,7 @@ RESPONDER = (FENCE_NAMESPACE, NAME)
 """Namespace and name of its Deployment and its Service."""
 LABEL = "app.kubernetes.io/name"
 IMAGE = "nginxinc/nginx-unprivileged:1.29"
-"""It names a user that is not root, runs under any other as well, and writes only to /tmp."""
+"""This image defaults to a non-root user, runs under any other user too, and writes only to /tmp."""
 PORT = 8080
 REPLICAS = 2
 PUBLIC = {"service.beta.kubernetes.io/aws-load-balancer-scheme": "internet-facing"}
@@ -22,7 +24,7 @@ PUBLIC = {"service.beta.kubernetes.io/aws-load-balancer-scheme": "internet-facin
 READY_WITHIN_S = 300.0
 """A cluster may have to add a node first."""
 TROUBLE_FOR_S = 15.0
-"""Refused pods and failed containers that last so long will not pass by themselves."""
+"""Refused pods and failed containers count as a permanent failure after this long."""
 STARTING = ("ContainerCreating", "PodInitializing")
 
 

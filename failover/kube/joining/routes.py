@@ -1,4 +1,4 @@
-"""Lists the requests that a cluster's Ingresses and HTTPRoutes lead to its pods. `failover init` derives probes from them."""
+"""Lists the requests that a cluster's Ingresses and HTTPRoutes route to its pods. `failover init` derives probes from them."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -16,7 +16,7 @@ from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT
 
 Item = Mapping[str, Any]
 SYSTEM = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMESPACE})
-"""Namespaces whose workloads are not worth a word."""
+"""Namespaces whose workloads are skipped silently."""
 
 
 def _words(text: str) -> re.Pattern[str]:
@@ -55,7 +55,7 @@ CONTROLLING = (
         for group, kind in (("apps", "deployments"), ("apps", "statefulsets"), ("", "secrets"))
     ),
 )
-"""Rights in the whole cluster that only its own controllers need."""
+"""Cluster-wide permissions that only infrastructure controllers need."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -118,7 +118,9 @@ async def _scaling_to_zero(cluster: OwnedCluster, autoscalers: Sequence[Item]) -
 
 
 def infrastructure_of(workload: Item, controllers: frozenset[tuple[str, str]] = frozenset()) -> str:
-    """Why a workload belongs to its cluster; "" if it does not. `controllers`: namespace and name of accounts that control the cluster."""
+    """Why a workload counts as cluster infrastructure; "" if it does not. `controllers`: namespace and name of the ServiceAccounts
+    that control the cluster.
+    """
     metadata, pod = workload["metadata"], (workload["spec"].get("template") or {}).get("spec") or {}
     image = re.sub(r"[:@][^/]*$", "", str((pod.get("containers") or [{}])[0].get("image", "")))
     names = [metadata["name"], *_labelled(metadata), "/".join(image.split("/")[-2:])]
@@ -142,7 +144,7 @@ def _labelled(metadata: Item) -> Iterator[str]:
 
 
 async def _controller_accounts(cluster: OwnedCluster) -> frozenset[tuple[str, str]]:
-    """The account `default` does not count: all pods of a namespace share it."""
+    """The ServiceAccounts with a `CONTROLLING` permission. `default` is excluded: all pods of a namespace share it."""
     roles = {
         item["metadata"]["name"]
         for item in await cluster.items(f"{RBAC}/clusterroles") or ()

@@ -1,4 +1,4 @@
-"""Makes the token of failover's account in a cluster, replaces one that the cluster refuses, and revokes all."""
+"""Creates, replaces and revokes the tokens of failover's ServiceAccount in a cluster."""
 
 import asyncio
 import base64
@@ -20,7 +20,7 @@ UNAUTHORIZED = "401 Unauthorized"
 
 
 async def make_token(cluster: OwnedCluster, lasting_s: int | None) -> str:
-    """A token that the cluster takes: one that does not end, unless its owner wants that. Raises TargetError."""
+    """Returns a token that the cluster accepts. It expires only if `lasting_s` is given. Raises TargetError."""
     if lasting_s is not None:
         wanted = {"spec": {"expirationSeconds": lasting_s}}
         answer = await cluster.transport.send("POST", f"{ACCOUNT_PATH}/token", wanted)
@@ -36,9 +36,10 @@ async def make_token(cluster: OwnedCluster, lasting_s: int | None) -> str:
 
 
 async def renew_account(cluster: OwnedCluster, fleet: str) -> None:
-    """Creates our account anew, which revokes all of its tokens. Its rights stay, because they name it. Raises TargetError.
+    """Recreates the ServiceAccount, which revokes all its tokens. Its permissions remain, because bindings refer to it by name.
+    Raises TargetError.
 
-    A new Secret alone would not do: under the same name, Kubernetes signs the same token again.
+    Recreating only the Secret is not enough: under the same name, Kubernetes signs the same token again.
     """
     before = (await cluster.read(ACCOUNT_PATH) or {}).get("metadata", {})
     kept = {key: before[key] for key in ("labels", "annotations") if key in before}
@@ -96,7 +97,7 @@ async def is_answered_with_401(cluster: OwnedCluster, token: str) -> bool:
 
 
 def lifetime_s(token: str) -> int | None:
-    """For how long a token was made; None for one that does not end."""
+    """A token's total lifetime in seconds; None if it never expires."""
     claims = token_claims(token)
     with suppress(KeyError, TypeError, ValueError):
         return int(claims["exp"]) - int(claims["iat"])
@@ -104,7 +105,7 @@ def lifetime_s(token: str) -> int | None:
 
 
 def _with_token(config: ClusterConfig, token: str) -> ClusterConfig:
-    """The owner's way to the API server, without the owner's credentials."""
+    """The owner's connection settings, with this token instead of the owner's credentials."""
     return ClusterConfig(
         name=config.name,
         server=config.server,

@@ -1,4 +1,6 @@
-"""Asks an API server which rights we have: one rules review for each namespace, however many rights are in question."""
+"""Asks an API server which permissions (`rights`) the caller has. One SelfSubjectRulesReview per namespace answers any number of
+checks.
+"""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -13,11 +15,11 @@ REVIEWS = "/apis/authorization.k8s.io/v1"
 NOWHERE = "failover-no-namespace"
 """A rules review needs a namespace. In one that does not exist it shows the rules of the whole cluster."""
 NAMED_MAX = 5
-"""Objects that one sentence names."""
+"""The most objects that one message names."""
 
 
 class GrantedPermissions:
-    """Our rights in one cluster, as they are at the first question. Every method raises TargetError."""
+    """The caller's permissions in one cluster, cached on first use. Every method raises TargetError."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -37,11 +39,11 @@ class GrantedPermissions:
         return self._reviewed[unnamed]
 
     async def lacking(self, rights: Iterable[Right]) -> list[Right]:
-        """The ones that we do not have."""
+        """Returns the permissions that are not granted."""
         return [right for right in rights if not await self.allows(right)]
 
     async def lacking_for(self, delegation: DelegatedRules) -> list[Right]:
-        """The rights that we lack for writing a role or a binding. Only RBAC's own rules count as held."""
+        """The permissions that are missing to write a role or binding. Only permissions granted through RBAC count."""
         wanted = (right for rule in delegation.rules for right in rule.rights(delegation.source.namespace))
         found = [right for right in wanted if not await self._holds(right)]
         return found if found and not await self.allows(delegation.instead) else []
@@ -91,12 +93,12 @@ class GrantedPermissions:
 
 
 def in_words(rights: Iterable[Right]) -> list[str]:
-    """Rights in words, those of one namespace together: a binding that is missing takes all of them away."""
+    """Describes permissions, grouped by namespace, because one missing binding removes them all."""
     return ["; ".join(items) + _where(namespace) for namespace, items in by_namespace(rights).items()]
 
 
 def by_namespace(rights: Iterable[Right], named_max: int | None = NAMED_MAX) -> dict[str, list[str]]:
-    """Rights in words, such as `get, patch configmaps one two`, by their namespace; "" for the whole cluster."""
+    """Describes permissions, such as `get, patch configmaps one two`, keyed by namespace; "" for the whole cluster."""
     verbs: dict[tuple[str, str, str, str, str], dict[str, None]] = {}
     for verb, group, resource, subresource, namespace, name in rights:
         verbs.setdefault((namespace, group, resource, subresource, name), {})[verb] = None

@@ -1,4 +1,6 @@
-"""The rights that databases need in a cluster, each for named objects: their members, and the workloads that a move restarts."""
+"""The permissions (`rights`) that the controller needs for databases. Each is limited to named objects: the database members, and
+the workloads that restart when the writer moves.
+"""
 
 from collections.abc import Iterable, Iterator
 
@@ -10,11 +12,11 @@ from failover.model.policy import Policy
 from failover.model.rbac import Right
 
 PODS_NAMED = 32
-"""A right names no pattern, so it names the pods up to this number."""
+"""RBAC `resourceNames` allows no patterns, so this many pod names are listed."""
 
 
 def database_rights(policy: Policy, cluster: ClusterName | None) -> list[Right]:
-    """For None, those of all clusters."""
+    """The permissions needed in one cluster, or in all clusters if `cluster` is None."""
     found = [
         right
         for database in policy.databases
@@ -28,7 +30,9 @@ def database_rights(policy: Policy, cluster: ClusterName | None) -> list[Right]:
 def member_rights(
     driver: Driver, member: DatabaseMember, pods: Iterable[str] | None = None
 ) -> Iterator[Right]:
-    """`pods`: only for these, and not for all that it may get. The right to list pods comes with every cluster."""
+    """The permissions for one database member. `pods`: cover only these pods, instead of all possible names. Permission to list
+    pods is already granted in every cluster.
+    """
     namespace = member.namespace
     if driver is Driver.CLOUDNATIVE_PG:
         yield from ((verb, GROUP, PLURAL, "", namespace, member.name) for verb in ("get", "patch"))
