@@ -1,8 +1,7 @@
-"""Ports: the interfaces to clusters, DNS zones, the store and clocks. Adapters and in-memory twins implement them.
+"""Ports: the interfaces to clusters, DNS zones, the store and clocks. Real adapters and in-memory fakes implement them.
 
-They raise only errors of `failover.model.errors`. A method that changes something takes a Permit and never applies
-partly: it raises FencedOff or Conflict if nothing was changed, and OutcomeUnknown if a request was sent and no
-trustworthy answer came.
+Ports raise only errors of `failover.model.errors`. A method that changes something takes a Permit and never applies partly: it
+raises FencedOff or Conflict if nothing was changed, and OutcomeUnknown if a request was sent and no trustworthy answer came.
 """
 
 from collections.abc import Callable, Sequence
@@ -67,13 +66,15 @@ class Prober(Protocol):
 
 class InventoryFreshness(Protocol):
     async def wait_for_proof(self, after_mono: float) -> None:
-        """Until the next inventory is due: there is a later proof of freshness, a fault, or that proof is overdue."""
+        """Wait until the next inventory is due: the watches were proven current after `after_mono`, have failed, or are overdue
+        with that proof.
+        """
         ...
 
 
 @runtime_checkable
 class Followable(Protocol):
-    """A cluster that can keep its nodes and pods by watches, until it is closed."""
+    """A cluster that can cache its nodes and pods through watches, until it is closed."""
 
     def follow(
         self,
@@ -82,13 +83,17 @@ class Followable(Protocol):
         tell: Callable[[str], None],
         report: Callable[[Exception], None],
     ) -> InventoryFreshness:
-        """`tell`: gets a sentence about changes that a watch has lost. `report`: gets defects."""
+        """Start the watches. `tell` receives a sentence about changes that a watch has missed, and `report` receives unexpected
+        exceptions.
+        """
         ...
 
 
 @runtime_checkable
 class RateLimited(Protocol):
-    """A zone whose provider limits requests. A change that queued with its permit would outlast it."""
+    """A zone whose provider limits the request rate. Changes queue before they get a permit, which would otherwise expire in the
+    queue.
+    """
 
     def turn(self) -> AbstractAsyncContextManager[None]:
         """Waits until one change can be sent without delay. The caller gets its permit inside."""
@@ -103,10 +108,10 @@ class Cluster(Protocol):
     async def inventory(
         self, workloads: Sequence[WorkloadRef], *, not_before: float = ...
     ) -> ClusterInventory:
-        """A complete inventory, or an error; `workloads` are those that the policies name (absent ones: exists=False).
+        """Return a complete inventory, or raise. `workloads`: those in the policy; absent ones get exists=False.
 
-        `not_before`: a monotonic second, at most the present one, that its `taken_mono` must reach. Without it, a cluster that is
-        followed answers by its last proof.
+        `not_before`: the earliest acceptable `taken_mono`, not in the future. Without it, a watched cluster answers from its
+        cache, as of the last proof that the cache was current.
         """
         ...
 
@@ -146,7 +151,7 @@ class Cluster(Protocol):
         ...
 
     async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
-        """`with_jobs`: also counts Jobs that its status does not tell yet."""
+        """Read a CronJob. `with_jobs`: also count Jobs that its status does not list yet."""
         ...
 
     async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
@@ -181,27 +186,29 @@ class Cluster(Protocol):
         ...
 
     async def find_objects(self, owned: Sequence[OwnedObject]) -> tuple[ObjectState, ...]:
-        """What stands there of these objects, in their order. Raises TargetError if the cluster does not answer.
+        """Return the live state of these objects, in order. Raises TargetError if the cluster does not answer.
 
         An object that failover may not read, or whose API does not answer, is `refused`: it may exist.
         """
         ...
 
     async def readiness_of(self, owned: OwnedObject) -> Readiness:
-        """How far a Job is. Of one that has cleaned itself up, how it ended, as long as the cluster remembers that."""
+        """Return a Job's progress. For a Job that was already cleaned up, return its outcome if the cluster still has a record of
+        it.
+        """
         ...
 
     async def contents_of(self, refs: Sequence[ObjectRef], only: str = "") -> tuple[Listing, ...]:
-        """The objects that would go with each of these namespaces and definitions. Raises TargetError.
+        """List the objects that would be deleted with each of these namespaces and CRDs. Raises TargetError.
 
-        `only`: list just this kind of the core API, such as `Pod`. A namespace without a name stands for all.
+        `only`: list just this kind of the core API, such as `Pod`. A namespace without a name means all namespaces.
         """
         ...
 
     async def remove_object(self, permit: Permit, change: ObjectChange) -> str:
-        """Delete one object, or take our marks off it, or mark it as its heir's. Returns what is worth a note, "" for nothing.
+        """Delete one object, stop managing it, or pass it to the application `change.heir`. Returns a note, or "".
 
-        Raises Conflict where it is another object than `change` says, FencedOff where the fence refuses.
+        Raises Conflict if the live object is not the one in `change`, and FencedOff if the fence refuses.
         """
         ...
 
@@ -231,7 +238,7 @@ class Cluster(Protocol):
     async def check_rights(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[RightProblem, ...]:
-        """What a failover would need and this cluster refuses (SelfSubjectAccessReview and dry runs).
+        """Return the permissions that a failover needs and this cluster denies, by SelfSubjectAccessReview and dry runs.
 
         `manifests`: objects that are created and changed there.
         """
@@ -269,15 +276,17 @@ class DNSZone(Protocol):
         ...
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """The members of steered names that should get no clients, and are answered or may be. Never raises TargetError."""
+        """Return the steered routing records that should get no clients, but are or may be in DNS answers. Never raises
+        TargetError.
+        """
         ...
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
-        """What a failover would need and this zone refuses (served, key good, updates allowed), changing nothing."""
+        """Check that the zone is served, the key works and updates are allowed. Returns the problems, and changes nothing."""
         ...
 
     async def quotas(self) -> tuple[Quota, ...]:
-        """What the provider counts of the zone and its account, asked now; () where it counts nothing. Raises TargetError."""
+        """Read the provider's quotas for the zone and its account; () if there are none. Raises TargetError."""
         ...
 
     def forget(self) -> None:
@@ -288,13 +297,16 @@ class DNSZone(Protocol):
 
 
 class DatabaseDriver(Protocol):
-    """All members of one database. No sentence of it holds a password.
+    """Reads and changes the members of one database. Its messages never contain a password.
 
-    A change returns once it is accepted. That proves nothing: the caller looks afterwards, and before it repeats one.
+    A change returns once it is accepted, which does not prove an effect. The caller calls `look` afterwards, and before any
+    retry.
     """
 
     async def look(self, cluster: ClusterName) -> Look:
-        """Asks the member now. Raises LocalFault for credentials and rights, and another TargetError if nothing answers there."""
+        """Read a member's state. Raises LocalFault for bad credentials or permissions, and another TargetError if the member does
+        not answer.
+        """
         ...
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
@@ -302,7 +314,7 @@ class DatabaseDriver(Protocol):
         ...
 
     async def demote(self, permit: Permit, change: DatabaseChange) -> None:
-        """Make the member a copy of `change.other`: the actions `demote`, `follow` and `discard`."""
+        """Make the member a standby database of `change.other`: the actions `demote`, `follow` and `discard`."""
         ...
 
     async def promote(self, permit: Permit, change: DatabaseChange) -> None:
@@ -310,14 +322,14 @@ class DatabaseDriver(Protocol):
         ...
 
     async def check(self) -> tuple[RightProblem, ...]:
-        """The rights that a move lacks, and the tools that would put a role back. Changes nothing."""
+        """Return the permissions that a move lacks, and the tools that would revert a role change. Changes nothing."""
         ...
 
     async def close(self) -> None: ...
 
 
 class Lease(Protocol):
-    """Acting leadership as the store holds it: who, in which epoch, until when (monotonic seconds of this machine)."""
+    """The leader's lease in the store: its holder, epoch and expiry (in this machine's monotonic seconds)."""
 
     holder: str
     epoch: Epoch
@@ -364,17 +376,17 @@ class Store(Protocol):
         minimum_epoch: int = 0,
         take_over: bool = False,
     ) -> Lease:
-        """Become the acting leader with a new epoch (one more than the highest known). NotLeader where another acts."""
+        """Become the leader, with an epoch one above the highest known. Raises NotLeader if another controller leads."""
         ...
 
     async def renew(self, lease: Lease, *, seconds: float) -> Lease:
-        """Extend; NotLeader where it was lost."""
+        """Extend the lease. Raises NotLeader if it was lost."""
         ...
 
     async def release(self, lease: Lease) -> None: ...
 
     async def leader(self) -> Lease | None:
-        """The row as it stands, expired or not."""
+        """Return the stored lease, even if it has expired."""
         ...
 
     async def close(self) -> None: ...
@@ -394,7 +406,7 @@ class ReplicatedStore(Protocol):
         ...
 
     def leave(self, why: str) -> None:
-        """From now on the copy does not follow, and this process gets no lease. `why` becomes its trouble."""
+        """Stop updating the local copy, and deny this process any lease. `trouble` then returns `why`."""
         ...
 
     async def exchange(self, name: str, note: str) -> dict[str, str]:
@@ -402,7 +414,7 @@ class ReplicatedStore(Protocol):
         ...
 
     async def members(self) -> tuple[StoreMember, ...]:
-        """Asks each member for its state."""
+        """Ask each etcd member for its state."""
         ...
 
     async def show_locally(self, key: str, text: str) -> None:
@@ -449,7 +461,7 @@ class StoreReader(Protocol):
 
 
 class Sender(Protocol):
-    """Sends messages to the receivers of notifiers. No sentence of it holds a secret."""
+    """Sends messages to the receivers of notifiers. Its errors and warnings never contain a secret."""
 
     async def send(self, notifier: Notifier, message: Message) -> None:
         """Returns once the receiver has accepted the message.

@@ -1,4 +1,4 @@
-"""Which proxy leads to an API server or a controller: the kubeconfig's, or that of the environment, by the rules that kubectl follows."""
+"""Chooses the proxy for an API server or a controller, from the kubeconfig or the environment, by kubectl's rules."""
 
 import ipaddress
 from collections.abc import Mapping
@@ -10,7 +10,7 @@ SCHEMES = ("http", "https", "socks5")
 
 
 def checked_proxy(url: str) -> str:
-    """The `proxy-url` of a kubeconfig. Raises LocalFault if it is none."""
+    """Validate and return a kubeconfig's `proxy-url`. Raises LocalFault if it is invalid."""
     try:
         parts = urlsplit(url)
         valid = parts.scheme in SCHEMES and bool(parts.hostname) and parts.port != 0

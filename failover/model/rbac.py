@@ -1,7 +1,8 @@
-"""Kubernetes' RBAC rules, and the rights that applying roles and bindings takes.
+"""Models Kubernetes RBAC rules, and works out which permissions ("rights") failover needs to apply an application's roles and
+bindings.
 
-An API server lets a user write a role only if they hold its rules or may `escalate` it, and a binding only if they hold the role's
-rules or may `bind` it.
+An API server lets a user write a role only if they hold its rules or may `escalate` it, and a binding only if they hold the
+role's rules or may `bind` it.
 """
 
 import json
@@ -22,7 +23,7 @@ Right = tuple[str, str, str, str, str, str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MissingRights(RightProblem):
-    """A cluster has answered, and does not grant these rights. `rights`: in words."""
+    """A cluster has answered, and denies these permissions. `rights`: the permissions in words."""
 
     rights: str
 
@@ -38,7 +39,7 @@ class RbacRule:
     paths: tuple[str, ...] = ()
 
     def allows(self, right: Right) -> bool:
-        """Whether the rule covers a right, wherever the rule holds."""
+        """Whether the rule grants a permission, ignoring the namespace."""
         verb, group, resource, subresource, _, name = right
         if verb not in self.verbs and "*" not in self.verbs:
             return False
@@ -54,7 +55,7 @@ class RbacRule:
         )
 
     def rights(self, namespace: str) -> Iterator[Right]:
-        """The single rights that the rule gives in a namespace; "" for the whole cluster."""
+        """Yield each permission that the rule grants in a namespace; "" for the whole cluster."""
         for group, text, name, verb in product(self.groups, self.resources, self.names or ("",), self.verbs):
             resource, _, subresource = text.partition("/")
             yield verb, group, resource, subresource, namespace, name
@@ -98,9 +99,10 @@ def _is_valid(rule: RbacRule) -> bool:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DelegatedRules:
-    """The rules that one role or binding of the manifests makes its writer hold, in the object's namespace.
+    """The rules that failover must itself hold, in the object's namespace, to apply one role or binding of the manifests.
 
-    `instead`: the right to `escalate` or `bind` that would do as well. `opaque`: the rules cannot be known, so `rules` is that right.
+    `instead`: the `escalate` or `bind` permission that would also suffice. `opaque`: the rules cannot be known, so `rules`
+    holds that permission.
     """
 
     source: ObjectRef
@@ -110,7 +112,7 @@ class DelegatedRules:
 
 
 def is_role_or_binding(ref: ObjectRef) -> bool:
-    """Whether writing the object takes rights that depend on its contents."""
+    """Whether the object is a role or binding, so that writing it needs permissions that depend on its contents."""
     return ref.group == GROUP and ref.kind in (*ROLES, *BINDINGS)
 
 
@@ -195,11 +197,11 @@ _IN_THE_CLUSTER = {
         for verb in ("create", "update", "patch")
     ),
 }
-"""Each of these leads to every other right ("Privilege escalation risks" in Kubernetes' good practices for RBAC)."""
+"""Permissions that each allow gaining all others ("Privilege escalation risks" in Kubernetes' good practices for RBAC)."""
 
 
 def admin_warnings(objects: Iterable[Manifest]) -> list[str]:
-    """A sentence for each role or binding by which failover's rights amount to those of cluster-admin."""
+    """Return a warning for each role or binding that makes failover's permissions equivalent to cluster-admin."""
     found = (
         f"{one.source} gives failover rights that amount to cluster-admin: it may {power}"
         for one in delegations(objects)
@@ -209,7 +211,9 @@ def admin_warnings(objects: Iterable[Manifest]) -> list[str]:
 
 
 def _power(one: DelegatedRules) -> str:
-    """The widest thing that a delegation allows; "" if it is harmless, or if its role tells."""
+    """Describe the most powerful action that the rules allow; "" if they are harmless, or for a binding whose role is checked
+    separately.
+    """
     verb, *_, name = one.instead
     where = f" in namespace {one.source.namespace}" if one.source.namespace else ""
     if one.opaque and verb == "escalate":

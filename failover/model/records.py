@@ -16,7 +16,7 @@ OwnedName: TypeAlias = tuple[ZoneName, ApplicationName, str, str]
 
 
 TTL_MAX_S = 7 * 24 * 3600
-"""Clients hold an answer for no longer than resolvers commonly do; what is written with more is a slip of the pen."""
+"""The highest accepted TTL. Resolvers rarely cache for longer, so a higher value is a typo."""
 
 
 class RecordType(StrEnum):
@@ -56,7 +56,7 @@ class RecordSet:
     values: tuple[str, ...]
     weights: tuple[Weight, ...] = later(())
     resting: tuple[Resting, ...] = later(())
-    """The values whose weight failover has changed, sorted."""
+    """The baseline weights of the values whose weight failover has changed, sorted."""
     routing: Routing | None = later(None)
     members: tuple[Member, ...] = later(())
     """Of a steered name: the member of each value in turn."""
@@ -65,9 +65,9 @@ class RecordSet:
     unwritable: str = later("")
     """Why failover cannot change it, with the remedy; "" if it can."""
     by_place: bool = later(False, compare=False)
-    """At a switch: a client's place chooses its member, so the shares are assumed."""
+    """At a global load balancer: the client's location selects the member, so traffic shares are only assumed."""
     has_dials: bool = later(False, compare=False)
-    """At a switch: its weights are traffic dials, which take any percentage."""
+    """At a global load balancer: the weights are traffic dials, which accept any percentage."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -126,7 +126,7 @@ class RecordSet:
         return next((one.weight for one in self.resting if one.value == value), self.weight_of(value))
 
     def is_standby(self, value: str) -> bool:
-        """Whether a value gets clients only in the place of others: it rests at weight 0, or is a secondary."""
+        """Whether a value gets clients only in place of others: its baseline weight is 0, or it is a secondary."""
         if self.routing in (Routing.FAILOVER, Routing.LATENCY):
             return any(one.secondary for one in self.members if one.value == value)
         if self.routing is Routing.SWITCHED:
@@ -171,7 +171,7 @@ class FenceRecord:
 
     @classmethod
     def parse(cls, text: str) -> "FenceRecord":
-        """The fence from its TXT string. Raises ValueError for anything that is not one of ours."""
+        """Parse a fence from its TXT string. Raises ValueError if the text is not a failover fence."""
         parts = dict(part.partition("=")[::2] for part in text.split())
         if parts.get("v") != "1":
             raise ValueError(f"not a failover fence: {text[:80]!r}")
@@ -224,7 +224,10 @@ class RecordChange:
 
 
 def with_owners_edits(change: RecordChange, found: RecordSet | None) -> RecordChange:
-    """The change of a steered name, with the weights that its owner has since given to members which stay on and untouched."""
+    """Return the change of a steered DNS name, updated with the weights that the owner has set since planning.
+
+    This applies only to routing records that stay on and that the change leaves alone.
+    """
     before, after = change.before, change.after
     if before is None or found is None or not after.steered or found.values != after.values:
         return change
@@ -254,7 +257,9 @@ def _unweighted(member: Member) -> Member:
 
 
 def changes_members(change: RecordChange) -> str:
-    """How a change of a steered name does more than switch the members of clusters; "" if it does not (I14)."""
+    """Return how a change of a steered DNS name goes beyond turning the clusters' routing records off or on; "" if it does not
+    (I14).
+    """
     before, after = change.before, change.after
     if before is None or (before.values, before.members) != (after.values, after.members):
         return "its members would be created, changed or deleted"
@@ -265,9 +270,9 @@ def changes_members(change: RecordChange) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneChange:
-    """One atomic update of one application's names in one zone, fence included (compare-and-swap).
+    """One atomic update of one application's DNS names in one zone, fence included (compare-and-swap).
 
-    `adopt`: a person said that names without a fence become ours.
+    `adopt`: a person has allowed failover to start managing DNS names that have no fence.
     """
 
     zone: ZoneName
@@ -279,7 +284,7 @@ class ZoneChange:
 
 
 PROXIED = "cloudflare API"
-"""The server of the answer about proxied names, whose origins no name server shows."""
+"""The `ServerAnswer.server` for DNS names that Cloudflare proxies. No name server shows their origins."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -314,7 +319,7 @@ class Verification:
     servers: tuple[ServerAnswer, ...]
     checked_at: datetime
     unknown: tuple[str, ...] = later(())
-    """Sentences about members that are off, of which it could not be seen whether they are still answered."""
+    """Sentences about disabled routing records that could not be verified as gone from DNS answers."""
 
     @property
     def effective(self) -> bool:

@@ -1,4 +1,4 @@
-"""Which other objects of its namespace an object needs, by the names in its manifest."""
+"""Finds the objects that a manifest refers to in its namespace, such as the ConfigMaps and Secrets of a Deployment."""
 
 import json
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ _CONFIGURATION = {
     "secretRef": "Secret",
     "secretKeyRef": "Secret",
 }
-"""Fields of a pod that name one, and its kind."""
+"""Pod fields that refer to a ConfigMap or a Secret, with the kind that each refers to."""
 _NAMES = {
     "secretName": "Secret",
     "claimName": "PersistentVolumeClaim",
@@ -37,7 +37,7 @@ def configuration_of(pod: Any) -> Iterator[tuple[str, str]]:
 
 
 def needs_of(ref: ObjectRef, body: str) -> frozenset[ObjectRef]:
-    """What has to stand beside the object `ref`, so that it works."""
+    """Return the objects that must exist in the same namespace for `ref` to work."""
     if ref.group not in _GROUPS:
         return frozenset()
     spec = json.loads(body).get("spec")

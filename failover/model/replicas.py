@@ -1,4 +1,4 @@
-"""How the replicas of a workload are counted, and what its manifest says of them."""
+"""Whether a workload's replica count applies to the whole fleet or to each cluster, and what its manifest says about replicas."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -22,4 +22,4 @@ class ReleasedWorkload:
     single_writer: bool
     selected: bool
     resident: bool = later(False)
-    """It serves a webhook or an APIService, or helps to: every cluster that has it runs a replica."""
+    """The workload serves or supports a webhook or an APIService, so every cluster that has it runs a replica."""

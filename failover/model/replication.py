@@ -1,4 +1,9 @@
-"""The state of a database: what its members answer, how far each copy has come, and the journal's record of the writer."""
+"""The state of a database: what its members report, how far each standby has replicated, and the journal's record of the writer.
+
+A `Look` is one status response from a member, and a "copy" is a standby database. A `Sample` pairs the writer's log position
+with a time, which gives a standby its recovery point. A `Deposed` member is an old primary that was replaced without being
+demoted.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -14,7 +19,7 @@ FRESH_S = 10.0
 """An older answer says nothing about the present."""
 ELECTION_S = 120.0
 ARCHIVING_S = 30.0
-"""From the end of a segment until a copy has replayed it from the archive."""
+"""Seconds from the end of a WAL segment until a standby database has replayed it from the archive."""
 ESTIMATE_AGE_MAX_S = 300.0
 """A provider reports a lag once a minute, and some minutes late."""
 
@@ -28,7 +33,9 @@ class MemberRole(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Handover:
-    """The end of a demoted writer's log. A copy that has replayed up to `position` has every write. `token`: the driver's proof."""
+    """The end of a demoted writer's log. A standby database that has replayed up to `position` has every write. `token`: the
+    driver's proof.
+    """
 
     position: int
     token: str = ""
@@ -47,21 +54,21 @@ class Look:
     history: str = ""
     """Of a writer: it changes whenever the log may have forked, as with another instance or timeline."""
     position: int | None = None
-    """A writer has written up to here, a copy has replayed up to here."""
+    """How far a writer has written, or a standby database has replayed."""
     received: int | None = None
     streaming: bool = False
-    """A copy says that it is connected to its source. It says so for a while after the connection has died."""
+    """A standby database reports a connection to its source. This stays true for a while after the connection has died."""
     source: ClusterName | None = None
-    """The member that a copy is told to follow."""
+    """The member from which a standby database is configured to replicate."""
     handover: Handover | None = None
     """Of a former writer whose demotion is complete. It may stem from an earlier demotion."""
     estimate: datetime | None = None
-    """Of a copy without positions: the provider's estimate of the time up to which it has all writes."""
+    """For a standby database without positions: the provider's estimate of its recovery point."""
     lag_s: float | None = None
     """The lag that the provider reported for that estimate."""
     instances: int = 1
     unsteady: str = ""
-    """The change that it is in the middle of: a new role, a restart, an election among its instances."""
+    """The transition in progress, if any: a role change, a restart or an election among the member's instances."""
     obstacle: str = ""
     """Why its role cannot be changed, with the remedy."""
     detail: str = ""
@@ -79,7 +86,7 @@ class Look:
     """It takes writes, outside the replication. AWS promotes a secondary that is removed from its global cluster."""
     archives_by_plugin: bool = later(False)
     from_archive: bool = later(False)
-    """As a copy, it replays whole segments from a WAL archive, and has no connection to the writer."""
+    """As a standby database, the member replays whole segments from a WAL archive, with no connection to the writer."""
     archive_timeout_s: float | None = later(None)
     """As a writer, it archives a segment after this time. None: only once the segment is full."""
     without_primary: bool = later(False)
@@ -87,7 +94,7 @@ class Look:
     synchronous: bool = later(False)
     """As a writer, it acknowledges a commit only once another of its instances has it."""
     commit_obstacle: str = later("")
-    """Why no commit returns, or would return if it were the writer, with the remedy."""
+    """Why commits hang, or would hang if this member were the writer, with the remedy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,11 +114,13 @@ class MemberState:
     asked_mono: float | None = None
     error: str = ""
     our_fault: bool = False
-    """The error lies with our credentials or rights, and says nothing about the member."""
+    """The error comes from failover's credentials or permissions, and says nothing about the member's health."""
     follows: bool = False
     """It was seen to replay the present writer's log."""
     baseline: int | None = None
-    """How far it was when it was first seen in the writer's present history. Only a replay beyond that proves that it follows."""
+    """The member's position when first seen in the writer's current history. Only a replay beyond this position proves that it
+    replicates.
+    """
     diverged: str = ""
     """Why it cannot follow the writer."""
     safe: Sample | None = None
@@ -119,7 +128,7 @@ class MemberState:
     grew_mono: float | None = None
     """When it last received something, or was first seen."""
     quiet_mono: float | None = None
-    """When it last answered as a copy. None for a writer that has been no copy since."""
+    """When the member last answered as a standby database. None if it has not done so since it was a writer."""
     written: int | None = None
     """Its last position as a writer."""
     was_fenced: bool = False
@@ -137,12 +146,12 @@ class MemberState:
 
     @property
     def is_fenced(self) -> bool:
-        """By its latest answer."""
+        """Whether the member's latest answer shows that it is both configured to stop and stopped."""
         return self.look.configured is self.look.role is MemberRole.STOPPED
 
     @property
     def furthest(self) -> int:
-        """A promotion replays all that a copy has received."""
+        """The highest position received or replayed. A promotion replays everything that was received."""
         return max(self.look.received or 0, self.look.position or 0)
 
 
@@ -171,7 +180,9 @@ class Replication:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Deposed:
-    """A former writer that was not demoted. `fork`, `safe_until`: the position and the time of the copy that replaced it."""
+    """A former writer that was not demoted. `fork`, `safe_until`: the log position and recovery point of the standby database that
+    replaced it.
+    """
 
     cluster: ClusterName
     at: datetime
@@ -192,13 +203,13 @@ class WriterRecord:
     """No run has seen that promotion take effect."""
     lossy: bool = False
     homes: tuple[ClusterName, ...] = ()
-    """The members that open moves have taken the writer from, oldest first."""
+    """The former writers that await failback, oldest first."""
     deposed: tuple[Deposed, ...] = ()
     demoted: ClusterName | None = None
     """The writer that a planned move has begun to demote, until its successor writes."""
     handover: Handover | None = None
     forked: Deposed | None = None
-    """The writer that was deposed last, also once it has rejoined: a copy may have followed it beyond the fork."""
+    """The last deposed writer, kept after it rejoins, because a standby database may have followed it beyond the fork."""
 
     def deposal(self, cluster: ClusterName) -> Deposed | None:
         return next((one for one in self.deposed if one.cluster == cluster), None)
@@ -225,7 +236,7 @@ class DatabaseState:
         return now.mono - max(began, began if self.seen.wrote_mono is None else self.seen.wrote_mono)
 
     def may_be_electing(self, now: Now) -> bool:
-        """Whether the silent writer has other instances, and they have not had their time to choose one."""
+        """Whether the silent writer has several instances, which may still be electing a new primary."""
         member = self.member(self.writer) if self.writer is not None else None
         several = member is not None and member.answers(now) and member.look.instances > 1
         settings = member.look.configured if member is not None else None
@@ -236,13 +247,13 @@ class DatabaseState:
         )
 
     def archive_wait_s(self, copy: ClusterName, writer: ClusterName | None = None) -> float:
-        """The longest time that a write needs to reach a healthy copy through the archive; 0 for a copy that streams."""
+        """The longest time that a write needs to reach a healthy standby database through the archive; 0 if that standby streams."""
         source = writer or self.writer
         timeout_s = self.member(source).look.archive_timeout_s if source is not None else None
         return timeout_s + ARCHIVING_S if timeout_s and self.member(copy).look.from_archive else 0.0
 
     def safe_until(self, cluster: ClusterName, now: Now) -> datetime | None:
-        """The copy has every write that was acknowledged before this time; None if that is unknown."""
+        """Return a standby database's recovery point: it has every write acknowledged before this time. None if unknown."""
         member, writer = self.member(cluster), self.writer
         if member.safe is None:
             return member.look.estimate
@@ -251,7 +262,9 @@ class DatabaseState:
         return None if returns else now.wall_of(member.safe.mono)
 
     def lag_s(self, cluster: ClusterName, now: Now, *, since_mono: float | None = None) -> float | None:
-        """As of the writer's last answer, or of `since_mono` if that is later."""
+        """Return the replication lag in seconds, as of the writer's last answer or of `since_mono` if that is later. None if
+        unknown.
+        """
         safe, wrote = self.safe_until(cluster, now), self.seen.wrote_mono
         if safe is None or wrote is None:
             return None
@@ -260,10 +273,10 @@ class DatabaseState:
         return reported if reported is not None and lag_s - reported <= ESTIMATE_AGE_MAX_S else lag_s
 
     def is_beyond_fork(self, cluster: ClusterName, now: Now) -> bool:
-        """Whether a copy may have more of an old writer's log than its successor had. A new source would erase that, or be in vain.
+        """Whether a standby database may have more of an old writer's log than the new writer had when promoted.
 
-        Where others have promoted the successor, the fork is unknown. A copy that gets nothing from a source which follows
-        the writer then counts as beyond it.
+        Giving such a standby a new source would erase those writes, or not work. If somebody else promoted the new writer, the
+        fork is unknown. A standby then counts as beyond the fork if it receives nothing although its source follows the writer.
         """
         member, forked, safe = self.member(cluster), self.record.forked, self.safe_until(cluster, now)
         if member.diverged or (member.follows and self.seen.writer == self.writer):
@@ -281,7 +294,9 @@ class DatabaseState:
         return member.furthest > forked.fork and (safe is None or safe <= forked.at)
 
     def unfenced(self, now: Now) -> tuple[ClusterName, ...]:
-        """Deposed writers that may take a write: none was seen to be stopped, or to be a copy since."""
+        """Return the deposed writers that may still accept writes: those not seen to be stopped, or to have become standby
+        databases.
+        """
 
         def is_held(deposed: Deposed) -> bool:
             member = self.member(deposed.cluster)

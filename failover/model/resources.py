@@ -65,9 +65,9 @@ def places_on(free: Resources, requests: Resources) -> int:
 def first_fit(
     free: Sequence[Resources], requests: Resources, replicas: int, *, apart: bool = False
 ) -> Iterator[tuple[int, int]]:
-    """(index in `free`, replicas placed there), node by node, until all are placed or no node has room.
+    """Yield (index in `free`, replicas placed there), node by node, until all are placed or no node has capacity.
 
-    `apart`: at most one on a node.
+    `apart`: at most one replica per node.
     """
     for index, room in enumerate(free):
         if replicas <= 0:

@@ -1,4 +1,7 @@
-"""Resting replicas: those that a cluster runs while no move is open. A plan records them before it changes any."""
+"""Records of baseline replicas, called `resting` in the code: the replicas that a cluster runs in normal operation.
+
+A plan records the baseline before it scales anything, so that a failback can restore it.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -11,14 +14,14 @@ from failover.model.replica_owner import LastWrite
 
 WorkloadAt = tuple[ClusterName, WorkloadRef]
 UNDIVIDED = "undivided"
-"""In place of a placement's digest: the resting replicas follow from the total in the manifests."""
+"""Used in place of a placement's digest when the baseline replicas follow from the total in the manifests."""
 OUTSIDE = "outside"
 """In place of a placement's digest: the cluster has left the placement."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestingReplicas:
-    """One workload in one cluster, as a plan records it."""
+    """The baseline replicas of one workload in one cluster, as a plan records them."""
 
     application: ApplicationName
     workload: WorkloadRef
@@ -27,14 +30,14 @@ class RestingReplicas:
     placement: str = ""
     """The digest of the placement under which this number holds; "" if it is unknown."""
     found: int | None = later(None)
-    """The replicas that the plan found there; None while the last change of ours stands."""
+    """The replicas that the plan found there; None while failover's last change is still in effect."""
     waived: int = later(0)
-    """Substitutes that a person's number has replaced. No run adds them again."""
+    """Replacement replicas that a person overrode by setting another count. No run adds them again."""
     derived: bool = later(False)
-    """The number follows from a total and the placement, so the cluster may never have had room for it."""
+    """The count was computed from a total and the placement, so the cluster may never have had the capacity for it."""
     autoscaled: bool = later(False)
     unread: bool = later(False)
-    """No reading has shown the workload there, so the first number that one shows is no change by a person."""
+    """No inventory has shown the workload there yet, so the first count that is seen is not a change by a person."""
     missing: bool = later(False)
     """The workload did not exist there and has no baseline yet. The number with which it comes back becomes the baseline."""
 
@@ -85,7 +88,7 @@ class RestingRecord:
 
     @property
     def at_rest(self) -> bool:
-        """Whether our changes have left the cluster with its resting replicas."""
+        """Whether failover's changes have left the cluster with its baseline replicas."""
         if self.limits is not None or self.awaits_answer:
             return False
         if self.resting.autoscaled:
@@ -98,7 +101,7 @@ RestingRecords = Mapping[WorkloadRef, Mapping[ClusterName, RestingRecord]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SpareReplicas:
-    """Replicas of ours in one cluster that no open move needs. `before`: replicas without them; `after`: with them."""
+    """Replicas that failover added to a cluster and that no move still needs. `before`, `after`: the counts without and with them."""
 
     application: ApplicationName
     before: int

@@ -19,8 +19,9 @@ class QuotaRoom:
 class Scheduling:
     """Where Kubernetes lets the new replicas of one workload run.
 
-    `pool`: the nodes that its rules name (`NodeState.pools`); None: all that no taint reserves. `apart`: how many more
-    find a node, or a zone, that has none yet; None: they may share one. `because`: the template's fields that say so.
+    `pool`: the nodes that the workload's rules select (`NodeState.pools`); None for all that no taint reserves. `apart`: how
+    many more replicas can get a node or zone to themselves; None if they may share one. `because`: the template fields that set
+    these rules.
     """
 
     pool: int | None = None

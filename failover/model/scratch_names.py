@@ -1,4 +1,4 @@
-"""The names on which `failover dns selftest` works. No application may publish one (I14)."""
+"""The scratch DNS names on which `failover dns selftest` works. No application may publish such a name (I14)."""
 
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
