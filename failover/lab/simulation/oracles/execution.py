@@ -44,7 +44,7 @@ class IntentBeforeEffect(Oracle):
 
 
 def _last_scales(steps: Iterable[Step]) -> Iterable[ScaleStep]:
-    """The last step of each workload. A plan may list a prepared step (3 to 4) after the one that builds on it (4 to 6)."""
+    """The last scale step of each workload. A plan may list a pre-scaling step (3 to 4) after the step that builds on it (4 to 6)."""
     ends: dict[object, ScaleStep] = {}
     for step in (one for one in steps if isinstance(one, ScaleStep)):
         known = ends.get((step.cluster, step.workload))
@@ -66,7 +66,7 @@ class CrashAnywhere(Oracle):
         self.done: set[tuple[str, str]] = set()
         """Steps that the journal shows as done. A controller that resumes the run must not start them again."""
         self.raised_from: dict[tuple[str, str], set[tuple[str, int]]] = {}
-        """By cluster and workload: the run and number of each change that other runs have only raised since."""
+        """By cluster and workload: (run, replica count) of each change after which other runs have only scaled up."""
         self.given_way: set[str] = set()
         """Runs that were asked to stop. What they did may be changed by the superseding run, before they close."""
 
@@ -102,7 +102,7 @@ class CrashAnywhere(Oracle):
             )
 
     def _note_scale(self, event: trace.Applied, after: int) -> None:
-        """A run that only adds replicas, while it waits for its pods, does not keep the next run from adding more."""
+        """Record a scale change. While a run that only adds replicas waits for its pods, the next run may add more."""
         key, run = (event.target, event.workload), self.runs.of_intent(event.intent)
         self.last[key] = (event.at, after)
         mover = run.id if run is not None else ""
@@ -217,11 +217,10 @@ class UnfinishedIsNotFinished(Oracle):
         self.must(not missing, event.at, f"{run.id} is done without {missing[:3]}")
 
     def _check_scale(self, event: trace.Journaled, step: ScaleStep) -> None:
-        """Check that the cluster had the step's number of replicas when the step was reported as done, or that someone
-        has gone further.
+        """Check that a finished scale step's replica count was reached in the cluster, or that someone scaled further.
 
-        A step that releases replicas that cannot start is also done if they have become ready: then they stay. One that
-        never reached a cluster is done once the run leaves that cluster as well.
+        A step that removes stuck replicas is also done if they became ready, and then they stay. A step that never reached its
+        cluster is done once the run evacuates that cluster too.
         """
         cluster = self.world.clusters[step.cluster]
         if event.at - cluster.stale_read_at < DECISION_DELAY_S:
@@ -386,7 +385,9 @@ class OneRecordAChange(Oracle):
 
 
 def _is_made(change: RecordChange, found: RecordSet | None) -> bool:
-    """Whether a record set shows a change. The members of a steered name that it does not switch are their owner's to edit."""
+    """True if the record set reflects the change. For a steered DNS name, only the changed weights count: the owner may edit the
+    others.
+    """
     before, after = change.before, change.after
     if not after.steered or before is None or found is None:
         return after.same_data(found)

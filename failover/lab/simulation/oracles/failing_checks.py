@@ -17,7 +17,7 @@ SummedShares = defaultdict[str, Fraction]
 
 
 class NoClientsToFailingClusters(Oracle):
-    """Compares each cluster's share of a DNS name before and after a change. Clients that fail already may go anywhere."""
+    """Compares each cluster's share of a DNS name before and after a change. Traffic that already fails may be sent anywhere."""
 
     invariant, about = "I55", "a planned move sends no more clients to a cluster where the application fails"
 

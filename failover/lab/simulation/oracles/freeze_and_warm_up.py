@@ -25,8 +25,10 @@ NEVER, WRITE_S = float("-inf"), 0.05
 
 
 class CorrelatedFreezes(EvidenceOracle):
-    """Regions that fail in the same moment look like a mistake of our own. Regions that fail one after the other are losses of
-    their own, and a region that was moved away from is no news until it has been healthy again.
+    """Checks that automation freezes when too many regions fail at once, which suggests a monitoring fault.
+
+    Regions that fail one after another are separate outages. An evacuated or drained region does not count until it has been
+    healthy again.
     """
 
     invariant, about = (
@@ -66,9 +68,9 @@ class CorrelatedFreezes(EvidenceOracle):
         )
 
     def _failed_at_once(self, begun: Mapping[str, float]) -> set[str]:
-        """The most regions that failed so soon after each other that every controller must take it for one failure.
+        """The largest group of regions that failed so close together that every controller must treat them as one failure.
 
-        `begun`: when each region failed. A controller may notice one failure a probe later than the other.
+        `begun`: when each region failed. A controller may notice one failure a probe later than another.
         """
         timing = self.world.policy.fleet.timing
         apart_s = self.evidence_limit_s - (1 + timing.jitter) * timing.interval_s - timing.timeout_s
@@ -91,8 +93,8 @@ class CorrelatedFreezes(EvidenceOracle):
         }
 
     def _long_dead_regions(self, holder: str, at: float) -> dict[str, float]:
-        """Regions with a cluster that a vantage saw fail, and that has been down for so long that every success seen there is too
-        old to count, and since when.
+        """The outage start of each region with a long-dead cluster: a vantage saw the cluster fail, and all its successful probes
+        have expired.
         """
         long_s = 2 * self.evidence_limit_s
         lying = any(state.faults.has("always-up") for state in self.world.vantages.values())

@@ -1,4 +1,4 @@
-"""The oracle of I44 for names and versions: the commands of `status` lead back to a fresh installation."""
+"""The oracle of I44 for DNS records and versions: the commands that `status` suggests restore the state of a fresh installation."""
 
 from collections.abc import Collection, Iterator, Sequence
 
@@ -34,7 +34,7 @@ class Settling(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.deploys: dict[str, frozenset[ObjectRef]] = {}
-        """The objects that each deploy has left out, from the last one that succeeded. They have no intended version (I36)."""
+        """The objects that each deploy omitted, starting with the last successful deploy. They have no desired version (I36)."""
 
     def see(self, event: trace.Event) -> None:
         folder = self.world.folder

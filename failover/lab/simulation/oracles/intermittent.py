@@ -1,6 +1,6 @@
-"""Oracle of intermittent failures: automation moves clients away from a region that serves now and then only after ten bad minutes.
+"""The oracle for flapping regions: automation moves traffic away only after ten minutes of intermittent failures.
 
-Such a region is not down, so the oracles of I1, I3, I4 and I13 that look at the latest probes leave these runs to this one.
+A flapping region is not down, so the oracles of I1, I3, I4 and I13, which check the latest probes, skip these runs.
 """
 
 from collections.abc import Iterator
@@ -16,7 +16,7 @@ from .base import Oracle, TrackedRun, found_after_crash
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Seen:
-    """What one vantage saw of one cluster in ten minutes. `failed_s`: for how long it failed. `share`: of the probes."""
+    """One vantage's view of one cluster over ten minutes: seconds of failure (`failed_s`) and fraction of failed probes (`share`)."""
 
     vantage: str
     failed_s: float
@@ -24,14 +24,14 @@ class _Seen:
 
 
 class OnlyAfterTenBadMinutes(Oracle):
-    """The limits are the rule's own, less what the controller's slots of half a minute may blur."""
+    """Checks the thresholds of the flapping rule, with a tolerance for the controller's 30-second time slots."""
 
     invariant, about = (
         "I4",
         "clients leave a cluster that serves now and then only if a quorum saw it fail for a third of ten minutes",
     )
     FAILED_S, NEIGHBOUR_S = 200.0, 100.0
-    """In the worst cluster, and in any other of its region that is left with it."""
+    """Minimum seconds of failure for the worst cluster, and for any other cluster of its region that also loses its traffic."""
     WELL = 0.1
     ELSEWHERE = 0.2
 

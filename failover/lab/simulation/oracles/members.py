@@ -1,4 +1,8 @@
-"""Oracles of I46: a steered name stays its owner's. They compare the zone's raw records."""
+"""Oracles of I46: in a DNS name with `steer: true`, failover changes only weights or health checks, and later restores the owner's
+values.
+
+The oracles compare the zone's raw routing records (`members`).
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import fields, replace
@@ -46,7 +50,7 @@ class OnlyTheSteeredField(Oracle):
 def _allowed(
     steered: SteeredName, old: RoutingRecord, new: RoutingRecord, own: RoutingRecord
 ) -> list[RoutingRecord]:
-    """What a controller may make of a record. `own`: as its owner wrote it."""
+    """The versions of a record that a controller may write. `own` is the record as its owner wrote it."""
     if steered.cluster_of(old) is None:
         return [old]
     if steered.is_weighted:
@@ -55,7 +59,7 @@ def _allowed(
 
 
 class OwnersRecordsReturn(Oracle):
-    """A failback is judged for the members of its own clusters, and the end for all records and the TXT record."""
+    """After a failback, checks the returning clusters' routing records. At the end, checks all records and the TXT record."""
 
     invariant, about = "I46", "after all failbacks, the records of a steered name are its owner's"
 
@@ -78,7 +82,11 @@ class OwnersRecordsReturn(Oracle):
                 self._check_failback(steered, run, event.at)
 
     def _check_failback(self, steered: SteeredName, run: TrackedRun, at: float) -> None:
-        """A standby may still stand in for another cluster. An application whose replicas found no room is reported as partial."""
+        """Check that a failback restored the owner's records.
+
+        Exempt are standby clusters, which may still replace another cluster, and an application that is reported as partial for
+        lack of capacity.
+        """
         returned = any(
             part.application == steered.application
             and part.left_out is None
@@ -100,7 +108,10 @@ class OwnersRecordsReturn(Oracle):
 
 
 def not_the_owners(world: SimulatedWorld) -> Iterator[str]:
-    """How the steered name differs from what its owner wrote. While a member stays off for want of replicas, so may standbys differ."""
+    """Describe how the steered DNS name differs from the owner's records.
+
+    Standby records may differ while another record stays disabled because its cluster has no replicas.
+    """
     steered = world.steered
     if steered is None:
         return
@@ -117,7 +128,9 @@ def not_the_owners(world: SimulatedWorld) -> Iterator[str]:
 def _differing(
     world: SimulatedWorld, steered: SteeredName, clusters: Collection[ClusterName]
 ) -> Iterator[str]:
-    """The records of these clusters that are not the owner's. A member whose cluster has no replicas may be off."""
+    """Describe these clusters' routing records that differ from the owner's. The record of a cluster without replicas may be
+    disabled.
+    """
     held, empty = world.zones[ZONE].current.routed[steered.name], _empty(world, steered)
     weights = steered.switches(held)
     for one, own in zip(held.records, steered.records, strict=False):
@@ -139,7 +152,7 @@ def _difference(record: RoutingRecord, other: RoutingRecord) -> str:
 
 
 def _empty(world: SimulatedWorld, steered: SteeredName) -> set[ClusterName]:
-    """The clusters with a member that lack the application, or a part of it."""
+    """The clusters that have a routing record, but lack one or more of the application's workloads."""
     main = MAIN_WORKLOADS[steered.application]
     refs = world.parts if main in world.parts else (main,)
     return {name for name in steered.members if not all(world.wanted(name, ref) for ref in refs)}

@@ -76,7 +76,10 @@ class OnlyOurs(Oracle):
 
 
 class NeedsComeFirst(Oracle):
-    """An object that people deleted beside a workload that stands is not missed by anyone before the next deploy."""
+    """Checks that objects exist before the replicas that need them.
+
+    An object that people deleted under an existing workload is exempt, because nobody misses it before the next deploy.
+    """
 
     invariant, about = "I32", "no cluster gets replicas before the objects that they need"
 
@@ -227,7 +230,7 @@ class AbsenceIsNoOrder(Oracle):
             )
 
     def _deleted(self, event: trace.Applied) -> None:
-        """Only what people have ordered to go may go."""
+        """Check that a person ordered this deletion."""
         run = self.runs.of_intent(event.intent)
         named = any(is_path_of(ref, event.workload) for ref in self.pruned)
         self.must(
@@ -256,16 +259,18 @@ def is_path_of(ref: ObjectRef, path: str) -> bool:
 
 
 class DebtsWhileWanted(Oracle):
-    """Automation carries out the deletions that a cluster is owed. A deploy that names the object again cancels the order."""
+    """Checks pending deletions (`debts`), which automation makes when a cluster is reachable again. Redeploying the object cancels
+    them.
+    """
 
     invariant, about = "I37", "a cluster that was away loses nothing that is wanted again"
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.wanted: set[ObjectRef] = set()
-        """What the latest accepted deploy named."""
+        """The objects of the latest accepted deploy."""
         self.opened_after: dict[str, set[ObjectRef]] = {}
-        """By run that removes: what was wanted when it began."""
+        """For each run that deletes objects: the value of `wanted` when the run began."""
 
     def see(self, event: trace.Event) -> None:
         folder = self.world.folder
@@ -306,7 +311,7 @@ class NoClusterWaitsForAnother(Oracle):
 
 
 class LeavingStopsNothing(Oracle):
-    """Runs that began before go on as planned."""
+    """Checks that no run stops workloads in a cluster that left the policy. Runs that began earlier continue as planned."""
 
     invariant, about = "I39", "workloads keep running in a cluster that leaves the fleet"
     sees_reads = True
@@ -361,7 +366,7 @@ class OneClusterFirst(Oracle):
         began.setdefault(event.target, event.at)
 
     def _note_version_that_serves(self, event: trace.Event) -> None:
-        """Clusters may have had the version before this run: it has waited for them all the same."""
+        """Record a finished soak wait. The wait counts even if the first clusters already had the version before this run."""
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, StepDone):
             return
         run = self.runs.by_id.get(event.entry.run)

@@ -1,4 +1,7 @@
-"""The oracle of I45: each page arrives, is resolved when its matter has ended, and is not resolved before it has arrived."""
+"""The oracle of I45: each page is delivered, is resolved when its alert ends, and is not resolved before delivery.
+
+`Keepers` are the clusters that hold a backup copy of the open pages.
+"""
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,14 +20,16 @@ from failover.status.condition import Severity
 from .base import Oracle, Runs
 
 COPY_S = 10.0
-"""A controller that reaches a keeper of the copy for so long has written an open page there, also after a failed attempt."""
+"""Seconds of access to a keeper within which a controller must have copied an open page there, allowing for one failed attempt."""
 PATIENCE_S = 400.0
 """A message that was refused is offered again after five minutes."""
 
 
 class PagesArrive(Oracle):
-    """Judges by the receivers. A page is due for each confirmed loss that a leader has seen for some seconds, and for each
-    thread that the store has held.
+    """Checks the messages that the receivers got.
+
+    A page is expected for each confirmed loss that a leader has seen for some seconds, and for each alert thread that the store
+    has held.
     """
 
     invariant, about = (
@@ -135,7 +140,7 @@ def _short(key: str) -> str:
 
 
 def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
-    """(controller, region)"""
+    """Yield (controller, region) for each cluster whose loss the leader has confirmed."""
     process = world.acting
     if (
         process is not None
@@ -169,7 +174,7 @@ def left_open(world: SimulatedWorld) -> list[tuple[str, str]]:
 
 
 async def wait_for_receivers(world: SimulatedWorld) -> None:
-    """Gives the controller the time to resolve what has ended, and to deliver what waits."""
+    """Wait until the controller has resolved ended alerts and delivered queued messages."""
     began = world.mono
     while world.policy.notifiers and world.mono - began < PATIENCE_S:
         process = world.acting
