@@ -1,4 +1,8 @@
-"""Oracles of I10 to I12: a plan's numbers add up, its targets have room, nothing goes on doubt, and changes keep the rate limits."""
+"""Oracles of I10 to I12, which check plans and their execution.
+
+A plan's numbers add up, its target clusters have capacity, no replicas are removed while a needed cluster is down, and changes
+obey the rate limits.
+"""
 
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
@@ -31,9 +35,9 @@ class NoEmptyPlan(Oracle):
         the plan.
         """
         self.prepared: list[str] = []
-        """The cluster of each change by a preparation. An evacuation counts what was added as its own."""
+        """The cluster of each pre-scaling change. An evacuation counts those replicas as its own."""
         self.scaled: set[str] = set()
-        """The clusters in which any run has scaled. Replicas of ours that no move needs count as replacements."""
+        """The clusters in which any run has scaled. Replicas that failover added, and that no move needs, count as replacements."""
         self.read_at: dict[tuple[str, str], float] = {}
         """By controller and cluster: when it last read the workloads there."""
 
@@ -149,7 +153,7 @@ class NoEmptyPlan(Oracle):
         )
 
     def _moved_before(self, run: TrackedRun, part: ApplicationPlan) -> bool:
-        """True if an earlier run has moved the application. It may have found all replicas prepared, and changed none."""
+        """True if an earlier run has moved the application, even if pre-scaling left that run no replicas to add."""
         return any(
             other.id != run.id and other.plan.run_kind is not RunKind.PREPARATION and other.at <= run.at
             for other in self.runs.by_id.values()

@@ -1,4 +1,6 @@
-"""Oracles of I4 for what automation does on suspicion: it only adds, and removes the replicas that were not needed."""
+"""Oracles of I4 for pre-scaling (`preparation`): before a loss is confirmed, automation only adds replicas, and it removes
+unneeded ones later.
+"""
 
 from collections.abc import Sequence
 
@@ -16,7 +18,7 @@ MOVES = (*UNPLANNED, RunKind.DRAIN)
 
 
 class OnSuspicionOnlyAdds(Oracle):
-    """That the added replicas fit into free room is checked by `TargetsHaveRoom`, as for every plan."""
+    """Checks that pre-scaling only adds replicas. `TargetsHaveRoom` checks that they fit into free capacity, as for every plan."""
 
     invariant, about = (
         "I4",
@@ -59,21 +61,23 @@ class OnSuspicionOnlyAdds(Oracle):
 
 
 class PreparedForNothingGoes(Oracle):
-    """Checked at the end, and only if nothing has happened for long enough: every event may be a reason to wait."""
+    """Checks at the end that unneeded pre-scaling was undone. Needs a long quiet period, because any event may be a reason to
+    wait.
+    """
 
     invariant, about = (
         "I4",
         "replicas that were added on a suspicion that came to nothing are removed",
     )
     SLACK_S = 40.0
-    """From the end of the ten minutes (here: one) until the return is done."""
+    """Seconds allowed for removing the replicas after the ten-minute wait (one minute in the simulation)."""
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.standing: dict[str, TrackedRun] = {}
-        """Preparations that added something, and that no later run claimed."""
+        """Pre-scaling runs that added replicas which no later run took over."""
         self.added: dict[tuple[str, str], tuple[str, float]] = {}
-        """By cluster and workload: the preparation that set its replicas last, and when. Autoscalers have an oracle of their own."""
+        """By cluster and workload: the latest pre-scaling run that set the replicas, and when. Autoscalers have their own oracle."""
         self.disturbed_at = 0.0
 
     def see(self, event: trace.Event) -> None:
@@ -117,7 +121,9 @@ class PreparedForNothingGoes(Oracle):
             )
 
     def settled(self, typed: Sequence[str]) -> None:
-        """Automation does not undo a preparation that a restored journal has lost. The commands that `status` offers must."""
+        """Check that the commands suggested by `status` undo pre-scaling that a restored journal has lost. Automation does not
+        undo it.
+        """
         forgotten = self.standing.keys() & self.world.lost_runs
         for (cluster, workload), (name, at) in sorted(self.added.items()):
             if name in forgotten:

@@ -21,8 +21,10 @@ HOUR_S, DAY_S = 3600.0, 86400.0
 
 
 class BlastRadius(Oracle):
-    """One region's loss is one event, however many runs it takes. It is open from its first run until the region is healthy
-    again, and only open losses count. While one is open, a further region is left only if its control plane is down too.
+    """Checks how many regional outages automation handles.
+
+    A region's outage counts once, however many runs it takes, and only while ongoing: from its first run until the region is
+    healthy again. During an ongoing outage, traffic leaves another region only if that region's control plane is down too.
     """
 
     invariant, about = (
@@ -121,14 +123,16 @@ def lost_beyond_inventory_age(world: SimulatedWorld, cluster: str) -> bool:
 
 
 def _inventory_at(world: SimulatedWorld, cluster: ClusterName) -> float:
-    """When the acting controller's inventory of a cluster was taken; 0 without one."""
+    """When the leader's inventory of a cluster was taken; 0 without an inventory."""
     controller = world.acting.controller if world.acting is not None else None
     seen = controller.context.observed.inventories.get(cluster) if controller is not None else None
     return seen.taken_mono if seen is not None else 0.0
 
 
 class CapacityFloor(Oracle):
-    """After a loss harms are compared: `hold` waits for the floor, and the others leave a dead address for any that serves. A
+    """Checks that enough replicas are ready when an address leaves DNS.
+
+    After a loss, `hold` waits for the floor, while the other shortage policies prefer any serving cluster to a dead address. A
     drain always keeps the floor.
     """
 
@@ -193,9 +197,10 @@ class CapacityFloor(Oracle):
             )
 
     def _demand(self, run: TrackedRun, application: ApplicationName, left: set[str]) -> int:
-        """The replicas that the clients need. A cluster that has left the policy takes its replicas along. After a loss, a second
-        dead address that stays in the name keeps its share of the clients, until its own run. A standby's replicas had
-        no clients.
+        """The replicas that the clients need.
+
+        Excluded are the replicas of clusters that left the policy, and of standby clusters that had no traffic. After a loss, a
+        second dead address that is still in DNS keeps its share of the traffic until its own run.
         """
         world, clusters = self.world, self._clusters_at(left)
         gone = world.ever_left_out | {cluster for name, cluster in world.ever_edited if name == application}
@@ -245,9 +250,10 @@ class NewAddressesServe(Oracle):
 
 
 class AddBeforeRemove(Oracle):
-    """Replicas that are not ready serve no clients. A run may release them once others are ready elsewhere.
+    """Checks that replacements serve before replicas are removed. Unready replicas may be removed once others are ready elsewhere.
 
-    After a loss, clients wait for no replicas in clusters whose API server does not answer, and for the others 90 seconds.
+    After a loss, the traffic move waits up to 90 seconds for replicas, and not at all for clusters whose API server does not
+    answer.
     """
 
     invariant, about = "I10", "nothing is removed before its replacement serves"
@@ -348,7 +354,7 @@ class AddBeforeRemove(Oracle):
         return max(self.read_at.get(name, 0.0), _inventory_at(self.world, name))
 
     def _recently_ready(self, name: ClusterName, ref: WorkloadRef) -> int:
-        """The most replicas that were ready there since the controller's latest reading."""
+        """The highest number of ready replicas in the cluster since the controller's latest inventory."""
         cluster = self.world.clusters[name]
         return cluster.ready_since(ref, self.world.mono - DECISION_DELAY_S)
 

@@ -1,6 +1,7 @@
-"""Oracles of I44 for replicas: in the end each workload has its resting total, and each cluster its resting replicas.
+"""Oracles of I44 for replicas: in the end, each workload is back at its baseline (`resting`) replicas, in total and per cluster.
 
-They work these out from what the fleet began with and from the numbers that people set, without the controller's records.
+The oracles derive the baseline from the fleet's initial counts and the counts that people set, without the controller's
+records.
 """
 
 from abc import ABC, abstractmethod
@@ -24,13 +25,13 @@ from .base import Oracle, Runs
 from .intended import after_commands
 
 NO_PERSON = ("failover", MANAGER, RESTORED)
-"""The changes of failover, of an autoscaler, and of a restore from a backup."""
+"""Field managers that are not a person: failover, an autoscaler, and a restore from a backup."""
 AllowedCounts = dict[ClusterName, set[int]]
-"""The numbers at which each cluster may rest. There are several where no evidence shows that a person chose a number."""
+"""The acceptable baseline counts of each cluster. There are several if no evidence shows that a person chose a count."""
 
 
 class RestingOracle(Oracle, ABC):
-    """Follows the resting replicas of each workload."""
+    """Tracks the baseline replicas of each workload."""
 
     invariant = "I44"
 
@@ -85,7 +86,11 @@ class RestingOracle(Oracle, ABC):
         return sorted(found)
 
     def division(self, ref: WorkloadRef) -> AllowedCounts:
-        """A person's number replaces the baseline. The former one may stay in the cases that docs/development/placement-details.md names."""
+        """The acceptable baseline counts by cluster.
+
+        A count that a person set replaces the baseline. The former count may stay in the cases listed in
+        docs/development/placement-details.md.
+        """
         found = {name: {number} for name, number in self.began[ref].items()}
         ever = {name: set(numbers) for name, numbers in found.items()}
         for at, name, number, manager in self.by_people(ref):
@@ -117,7 +122,11 @@ class RestingOracle(Oracle, ABC):
         )
 
     def is_known(self, ref: WorkloadRef, *, divided: bool) -> bool:
-        """Whether the numbers follow. People's numbers mix with a new division in ways that depend on what was read when."""
+        """True if the baseline can be derived: per cluster if `divided`, otherwise in total.
+
+        For example, manual scaling combined with a redistribution gives a result that depends on when the controller read each
+        cluster.
+        """
         world = self.world
         if world.folder is not None and ref == WEB and SERVER in world.folder.ever_missing:
             return False
@@ -158,7 +167,7 @@ class RestingOracle(Oracle, ABC):
 
     @abstractmethod
     def compared(self) -> list[WorkloadRef]:
-        """The workloads whose resting replicas this oracle can work out."""
+        """The workloads whose baseline replicas this oracle can derive."""
 
     def running(self, ref: WorkloadRef) -> dict[str, int]:
         return {str(name): self.world.wanted(name, ref) for name in self.world.clusters}

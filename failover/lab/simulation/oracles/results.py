@@ -1,4 +1,4 @@
-"""Oracles of I41 and I42: a deletion takes nothing of others with it, and exit code 0 tells the truth."""
+"""Oracles of I41 and I42: a deletion never cascades to unmanaged objects, and exit code 0 means that a command reached its goal."""
 
 from typing import Any
 
@@ -16,8 +16,10 @@ from .objects import changed_object, is_path_of
 
 
 class NothingForeignGoes(Oracle):
-    """Kubernetes cannot delete a namespace on the condition that it is empty: an object that comes after the run's own listing
-    does not count.
+    """Checks that a deletion does not cascade to unmanaged objects or volume claims.
+
+    Objects created after the run's own listing are exempt, because Kubernetes cannot delete a namespace on the condition that
+    it is empty.
     """
 
     invariant, about = "I41", "no deletion takes an object of somebody else, or a volume claim, with it"
@@ -38,8 +40,10 @@ class NothingForeignGoes(Oracle):
 
 
 class ZeroMeansReached(Oracle):
-    """Objects are compared with the folder in each cluster that answered, unless others have changed either meanwhile. Of a move,
-    the plan must cover everything: I11 and I21 compare its numbers and its steps with the fleet.
+    """Checks that a command with exit code 0 reached its goal.
+
+    The objects in each cluster that answered must match the manifests, unless others changed either meanwhile. A move's plan
+    must leave nothing out; I11 and I21 compare its numbers and steps with the fleet.
     """
 
     invariant, about = "I42", "a command that exits with 0 has reached the state that it was asked for"

@@ -1,4 +1,6 @@
-"""The oracle of I9 for shedding: a lower tier gives up room before a higher one stays without."""
+"""The oracle of I9 for shedding: a lower-priority application gives up capacity before a higher-priority one is left with unplaced
+replicas.
+"""
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import API, MAIN_WORKLOADS, WEB
@@ -30,7 +32,7 @@ class ShedsForTheEarlier(Oracle):
         """Clusters with a fault or a cordon at any time so far. The planner may have other reasons not to use them."""
         self.jumped_at = float("-inf")
         self.whole = max(cluster.nodes for cluster in world.clusters.values())
-        """Nodes of a cluster without faults. Where nodes are lost, pods wait for them, and shedding makes no room."""
+        """The node count of a cluster without faults. After a node loss, pods are already pending, so shedding frees no capacity."""
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.ServingChanged):

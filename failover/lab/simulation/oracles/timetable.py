@@ -1,4 +1,4 @@
-"""The oracle of fleets with a timetable: pushes, schedules and windows take effect."""
+"""The oracle for fleets with schedules (a `timetable`): policy pushes, scheduled jobs and time windows take effect in time."""
 
 from collections.abc import Iterator
 from datetime import timedelta
@@ -14,7 +14,7 @@ PUSH_S, REPORT_S, WINDOW_S = 5.0, 80.0, 45.0
 
 
 class TimetableIsKept(Oracle):
-    """Time counts only while one controller acts without a break, and can write its journal."""
+    """Checks the deadlines. Time counts only while one controller leads without interruption and can write its journal."""
 
     invariant, about = (
         "I29",
@@ -25,9 +25,11 @@ class TimetableIsKept(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.since: dict[tuple[str, str], float] = {}
-        """By controller and what it owes."""
+        """By controller and pending task: since when the task has been pending."""
         self.looked_at, self.furthest = 0.0, timedelta()
-        """`furthest`: the greatest offset of the wall clock. Behind it, the next job is due only much later."""
+        """`furthest`: the wall clock's greatest offset so far. If the clock is set back from there, the next job is due much
+        later.
+        """
 
     def see(self, event: trace.Event) -> None:
         if self.world.to_push is None:

@@ -1,4 +1,4 @@
-"""Oracle of I40: clients are sent only to clusters that run every part of the application."""
+"""Oracle of I40: DNS sends clients only to clusters that run every workload (`part`) of a `together` application."""
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import APEX, ZONE
@@ -11,7 +11,7 @@ NAME = f"shop.{APEX}"
 
 
 class PublishedClustersAreWhole(Oracle):
-    """A run tears a published cluster in two ways: it stops a part there, or it publishes a cluster that lacks one."""
+    """Checks that a run neither stops a workload in a cluster that is in DNS, nor adds to DNS a cluster that lacks a workload."""
 
     invariant, about = (
         "I40",
