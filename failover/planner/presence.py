@@ -23,7 +23,7 @@ class Presence(Enum):
         return cls.USED_AGAIN if has_clients else cls.AWAY
 
     def counts(self, *, has_replicas: bool) -> bool:
-        """Whether the cluster takes part in a placement. Clients alone do not bring back a cluster that was emptied."""
+        """Whether the cluster takes part in a placement. After a move away, that needs both clients and replicas."""
         return self is Presence.PRESENT or (self is Presence.USED_AGAIN and has_replicas)
 
 

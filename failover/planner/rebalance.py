@@ -1,7 +1,8 @@
-"""Plans moves of running replicas to a better placement: on request or when a time window changes, within a budget.
+"""Plans a rebalance, which moves a limited number of running replicas to a better placement, on request or when a time window
+changes.
 
-Adds before it removes (I10): new replicas are ready before old ones stop. A cluster that keeps nothing of an
-application leaves its record sets first, and is emptied after their old TTL.
+New replicas are ready before old ones stop (I10). A cluster that loses all of an application's replicas is first removed from
+DNS, and is emptied after the old TTL.
 """
 
 from collections import Counter
@@ -43,7 +44,7 @@ from failover.planner.together.rebalancing import (
 )
 
 PASSING = frozenset({"not-healthy", "held-down", "application-down"})
-"""The reasons for taking no replicas that end without a change of the policy."""
+"""The refusal codes for temporary conditions, which end without a policy change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,7 +98,7 @@ def plan_rebalance(
 
 
 def _on_new_nodes(changes: Iterable[Shift], free: FreeCapacity) -> Counter[ClusterName]:
-    """Takes the room of the added replicas in clusters that grow, and counts those that need new nodes."""
+    """Reserves capacity for the added replicas in clusters that can add nodes, and counts the replicas that need new nodes."""
     found: Counter[ClusterName] = Counter()
     for one in changes:
         if one.more > 0 and free.grows(one.cluster):
@@ -125,7 +126,10 @@ def _all_changes(
     targets: Eligibility,
     moves: int,
 ) -> dict[ApplicationName, tuple[Shift, ...]]:
-    """Lets the engine move divided replicas after the opening. Keeps every cluster whole, and a replica behind its probe."""
+    """Returns each application's replica changes: those of `opening`, then the engine's moves.
+
+    Workloads that belong together stay together, and each cluster keeps a replica that answers its probe.
+    """
     group_of = {ref: group for group in groups for ref in group.least}
     opened = opening.applied_to(fleet)
     cases = [
@@ -237,7 +241,7 @@ def _group_changes(
 
 
 def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
-    """Refuses if any cluster of its placement cannot be inspected: unknown is neither empty nor full."""
+    """Refuses if a cluster of the placement cannot be inspected, or was emptied by a move that the journal has lost."""
     if emptied := some(emptied_by_lost_move(fleet, application)):
         forgotten = Refusal(
             code="not-serving",
@@ -267,7 +271,9 @@ def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
 
 
 def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
-    """Refuses while prepared replicas run. They would be divided too, and their removal would leave another division than the plan's."""
+    """Refuses while pre-scaled replicas run. The rebalance would divide those too, and their later removal would undo the planned
+    division.
+    """
     holding = sorted(
         {
             rule.cluster
@@ -425,7 +431,7 @@ def _row(change: Shift) -> Placement:
 def _traffic(
     fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> Traffic:
-    """Clusters left without replicas leave the application's names; clusters that now carry all of its workloads join them."""
+    """Plans the DNS changes: emptied clusters are removed, and clusters that now run all of the application's workloads are added."""
     after: dict[ClusterName, list[int]] = {}
     for change in changes:
         after.setdefault(change.cluster, []).append(change.after)

@@ -1,4 +1,7 @@
-"""Places replicas on existing nodes before it counts on nodes that clusters would create (`assumedFree`)."""
+"""Fills existing nodes before relying on nodes that a cluster would create on demand (`assumedFree`).
+
+A `case` is one workload's placement request.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
@@ -12,7 +15,9 @@ Totals = Mapping[str, Mapping[ClusterName, int]]
 
 
 def before_later_groups(case: PlacementRequest, free: FreeCapacity) -> PlacementRequest:
-    """The case without the groups after one that can grow: they take only what the earlier groups have no room for."""
+    """Returns the case without the placement groups after the first that can add nodes. Later groups take only what does not fit
+    earlier.
+    """
     last = min((rule.group for name, (rule, _) in case.candidates.items() if free.grows(name)), default=None)
     if last is None:
         return case
@@ -31,13 +36,15 @@ def is_complete(case: PlacementRequest, totals: Totals, findings: Collection[str
 def _has_open_rules(
     case: PlacementRequest, placed: Mapping[ClusterName, int], findings: Collection[str]
 ) -> bool:
-    """`findings`: keys of the cases for which the engine names a rule that it could not keep."""
+    """Whether a minimum, standby or spread rule is unmet. `findings`: the keys of the cases for which the engine reports an unmet
+    rule.
+    """
     unmet = any(placed.get(name, 0) < rule.min_replicas for name, (rule, _) in case.candidates.items())
     return unmet or (bool(case.workload.standby or case.workload.spread) and case.key in findings)
 
 
 def keeping(case: PlacementRequest, totals: Totals, findings: Collection[str]) -> PlacementRequest:
-    """The case with the replicas that existing nodes took as minimums. Rules of its own come before that."""
+    """Returns the case with the replicas placed on existing nodes as minimums, unless the workload's own rules take priority."""
     placed = totals.get(case.key, {})
     if case.single or case.workload.spread or _has_open_rules(case, placed, findings):
         return case
@@ -49,7 +56,7 @@ def keeping(case: PlacementRequest, totals: Totals, findings: Collection[str]) -
 
 
 def on_new_nodes(cases: Sequence[PlacementRequest], totals: Totals, free: FreeCapacity) -> Totals:
-    """The placed replicas that find no room on existing nodes. Earlier tiers get that room."""
+    """Returns the placed replicas that do not fit on existing nodes. Higher-priority tiers get the existing nodes first."""
     savepoint = free.savepoint()
     found: dict[str, dict[ClusterName, int]] = {}
     for case in sorted(cases, key=lambda one: (one.application.tier, one.key)):

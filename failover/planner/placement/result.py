@@ -56,11 +56,11 @@ class Move:
     least: int = 0
     bound: bool = False
     stood_in: int = 0
-    """Lost replicas beyond `loss` that spare ones have replaced, in clusters that get no step of growth."""
+    """Lost replicas beyond `loss` that spare replicas already replace, in clusters that are not scaled up."""
     capacity_lost: int = 0
-    """These three as in `PlacementRequest`."""
+    """`least`, `bound` and `capacity_lost` mean the same as in `PlacementRequest`."""
     served: Service | None = None
-    """How the replicas serve the clients once the names have changed; None where no name changes."""
+    """How well the replicas serve clients after the DNS changes; None if no DNS record changes."""
 
     @property
     def replaced(self) -> int:
@@ -86,11 +86,11 @@ class Move:
         return self.served.demand if self.served is not None else self.loss.demand
 
     def serving(self, served: Service) -> "Move":
-        """The same, credited only with the replicas that clients reach."""
+        """Returns a copy that counts only the replicas that clients reach."""
         return replace(self, credited=tuple(sorted(served.ready.items())), served=served)
 
     def without(self, clusters: frozenset[ClusterName]) -> "Move":
-        """The same, with these clusters credited with nothing."""
+        """Returns a copy that counts no ready replicas in these clusters."""
         return replace(self, credited=tuple(row for row in self.credited if row[0] not in clusters))
 
     def below_floor(self, floor: int) -> bool:
@@ -146,7 +146,9 @@ def _shrunk(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> 
 def _with_spares(
     fleet: FleetView, case: PlacementRequest, move: Move, given_up: Collection[ClusterName]
 ) -> Move:
-    """The move as if it added the spare replicas that stand in for the sources. They may not be ready yet."""
+    """Returns the move as if it added the spare replicas that already replace those of the source clusters. These may not be ready
+    yet.
+    """
     ref, lost = case.workload.ref, _ran_in_sources(fleet, case)
     more, credited = {one.cluster: one for one in move.additions}, dict(move.credited)
     rest, taken, stood_in = lost - case.loss.replicas, dict[ClusterName, int](), 0
@@ -194,7 +196,9 @@ def _spare_since(fleet: FleetView, case: PlacementRequest) -> str:
 
 
 def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
-    """The workload's replicas in the sources that no run has left yet; its demand if one was never read."""
+    """Returns the workload's replicas in the source clusters not yet evacuated or drained, or its demand if a source was never
+    read.
+    """
     ref, name = case.workload.ref, case.application.name
     places = [
         rule.cluster
@@ -207,7 +211,7 @@ def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
 
 
 def _given_up(case: PlacementRequest, placed: JointPlacement) -> dict[ClusterName, int]:
-    """Replicas that it gives up itself, by cluster, for applications of earlier tiers."""
+    """Returns the replicas, by cluster, that this workload sheds for higher-priority applications."""
     found: dict[ClusterName, int] = {}
     for rows in placed.sheds.values():
         for row in rows:
@@ -288,7 +292,7 @@ def _why(
     placed: JointPlacement,
     targets: Eligibility,
 ) -> tuple[str, str, str]:
-    """(sentence, the rule that bound it, what would change the answer)."""
+    """Explains one cluster's replica count. Returns (message, deciding rule, what would change the count)."""
     if rule.cluster in fleet.sources:
         return "source: unchanged", ReplicaMode.EACH.value if case.each else "source", ""
     refusal = targets.get(rule.cluster)
@@ -336,7 +340,7 @@ def _why(
 
 
 def _full(what: str, state: WorkloadState, added: int) -> tuple[str, str, str]:
-    """It takes as many as its nodes hold, or as its quotas allow."""
+    """Explains a replica count that is limited by the cluster's nodes or quotas."""
     rules = state.scheduling
     quota = min(rules.quotas, key=lambda one: one.replicas, default=None)
     if quota is not None and quota.replicas <= added:
@@ -359,7 +363,7 @@ def _full(what: str, state: WorkloadState, added: int) -> tuple[str, str, str]:
 
 
 def _takers(case: PlacementRequest, cluster: ClusterName, placed: JointPlacement) -> list[str]:
-    """Applications for which it makes room there."""
+    """Returns the applications for which this workload sheds replicas in the cluster."""
     return sorted(
         application
         for application, rows in placed.sheds.items()

@@ -23,9 +23,9 @@ def overfull(
     free: FreeCapacity,
     making_room: frozenset[str],
 ) -> Fits:
-    """What fits of each placement that does not fit whole. `placed`: replicas by cluster, by the case's key.
+    """Returns the count that fits, for each placement that does not fit in full. `placed`: replicas by cluster, by the case's key.
 
-    `making_room`: clusters in which others give up replicas. On which nodes is unknown in advance, so they are not checked.
+    `making_room`: clusters that shed replicas. These are not checked, because the nodes that will be freed are unknown.
     """
     limited = {
         cluster
@@ -52,7 +52,7 @@ def overfull(
 
 
 def _order(case: PlacementRequest) -> tuple[int, bool, str]:
-    """Within a tier, those come first that can run on few nodes only."""
+    """Sorts by tier, and within a tier puts workloads restricted to certain nodes first."""
     anywhere = all(
         state.scheduling.pool is None and state.scheduling.nodes is None
         for _, state in case.candidates.values()

@@ -1,1 +1,1 @@
-"""Plans DNS record changes: taking clusters out and in, and bringing traffic back in stages."""
+"""Plans DNS record changes: removing and adding clusters, and returning traffic in stages."""

@@ -1,4 +1,7 @@
-"""Finds out from an application's record sets which clusters its clients reach, and in which proportion."""
+"""Works out from an application's DNS records which clusters its clients reach, and in what proportion.
+
+`resting` replicas, weights and shares are the baseline: their values in normal operation.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
@@ -18,19 +21,22 @@ Values = Mapping[tuple[RecordType, ClusterName], tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Clients:
-    """The record sets of one application. `values`: those of each cluster, by record type.
+    """The record sets of one application. `values`: each cluster's record values, by record type.
 
-    Each name is taken to have as many clients as every other. Under latency routing, clients divide as the resting replicas do.
+    All DNS names are assumed to have equally many clients. Under latency routing, clients are divided like the baseline
+    replicas.
     """
 
     names: Mapping[DNSName, RecordSet]
     values: Values
     clusters: Collection[ClusterName]
     known: bool
-    """Whether the names tell where all clients go: there are some, each was read somewhere, and each leads into the fleet."""
+    """Whether DNS tells where all clients go: the application has DNS names, and each was read from some zone and points into the
+    fleet.
+    """
 
     def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> "Clients":
-        """Once these changes have landed. They may send the clients to a member outside the fleet."""
+        """Returns the state after these record changes, which may send clients to a destination outside the fleet."""
         changed = {(zone, change.after.key): change.after for zone, change in changes}
         names = {name: changed.get((name.zone, held.key), held) for name, held in self.names.items()}
         inside = all(
@@ -39,15 +45,16 @@ class Clients:
         return replace(self, names=names, known=self.known and inside)
 
     def shares(self, resting: Mapping[ClusterName, int]) -> Shares:
-        """The share of each cluster that a name answers with."""
+        """Returns the share of clients for each cluster in the DNS answers. `resting`: the baseline replicas."""
         return _mean(_divided(held, self._answered(name, held), resting) for name, held in self.names.items())
 
     def resting_shares(
         self, resting: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
     ) -> Shares:
-        """The shares while no move is open. `beside`: clusters without resting replicas that get clients too.
+        """Returns the baseline shares, when nothing awaits failback. `beside`: clusters without baseline replicas that also get
+        clients.
 
-        A member that the policy does not list keeps its owner's weight.
+        A routing record that the policy does not list keeps its owner's weight.
         """
         found = []
         for name, held in self.names.items():
@@ -64,12 +71,14 @@ class Clients:
 
     @property
     def listed(self) -> frozenset[ClusterName]:
-        """The clusters that the policy lists for any name."""
+        """The clusters that the policy lists for any DNS name."""
         return frozenset(one for name in self.names for one in name.clusters)
 
     @property
     def expecting(self) -> frozenset[ClusterName]:
-        """The clusters that get clients whenever they serve. Standbys and the reserve of a name that publishes one are none."""
+        """The clusters that get clients whenever they serve. Excludes standby clusters, and DNS names that publish only one
+        cluster.
+        """
         return frozenset(
             one
             for name, held in self.names.items()
@@ -79,7 +88,7 @@ class Clients:
 
     @property
     def whole(self) -> frozenset[ClusterName]:
-        """The clusters that a name gives their whole share, as at the end of a failback."""
+        """The clusters that get their full share of some DNS name, as at the end of a failback."""
         return frozenset(
             one
             for name, held in self.names.items()
@@ -102,7 +111,7 @@ class Clients:
 
     @property
     def has_raised_standby(self) -> bool:
-        """Whether a weighted name sends clients to a member whose owner gives it weight 0."""
+        """Whether a weighted DNS name sends clients to a routing record whose owner gave it weight 0."""
         weighted = (held for held in self.names.values() if held.routing is Routing.WEIGHTED)
         return any(held.is_standby(value) for held in weighted for value in held.answered)
 
@@ -123,7 +132,7 @@ class Clients:
     def _resting_weight(
         self, name: DNSName, held: RecordSet, cluster: ClusterName, *, raised: bool = False
     ) -> Fraction:
-        """`raised`: a standby counts with the weight that it has now."""
+        """Returns the cluster's baseline weight. With `raised`, a standby record counts with its current weight."""
         values = self.values.get((name.record_type, cluster), ())
         if not held.weights:
             return Fraction(len(values))
@@ -145,7 +154,9 @@ def clients_of(
     values: Values,
     clusters: Collection[ClusterName],
 ) -> Clients:
-    """`record_sets`: of the zones that were read. `clusters`: those that a name may hold."""
+    """Builds an application's `Clients`. `record_sets`: from the zones that were read. `clusters`: those that a DNS name may point
+    to.
+    """
     keys = {name: (absolute_name(name.name), name.record_type.value) for name in application.dns}
     names = {
         name: held for name, key in keys.items() if (held := record_sets.get((name.zone, *key))) is not None
