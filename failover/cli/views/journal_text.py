@@ -24,9 +24,9 @@ LANDED = ("applied", "unchanged")
 
 
 class JournalFormatter:
-    """Remembers the steps of each run, so that a change names its cluster and its workload.
+    """Formats journal entries. Remembers each run's steps, so that a change can name its cluster and workload.
 
-    `entries_of`: a run's own entries, asked for where the first that is told of it is not its opening.
+    `entries_of`: fetches a run's entries when the formatter has missed the start of that run.
     """
 
     def __init__(self, entries_of: Callable[[str], Sequence[Row]]) -> None:
@@ -35,7 +35,7 @@ class JournalFormatter:
         self._actors: dict[str, str] = {}
 
     def progress(self, row: Row) -> str:
-        """One line for what a person follows; "" for bookkeeping."""
+        """Return a progress line for the entry, or "" for a bookkeeping entry."""
         kind, event = row["entry"]["kind"], row["entry"]
         step = self._step(row)
         stays = step.get("action") and not event.get("forgets")  # an object that should have gone

@@ -5,7 +5,7 @@ from typing import Any
 from failover.cli import render
 
 GROUP_WAIT_S = 30.0
-"""Alertmanager's default."""
+"""Alertmanager's default `group_wait`."""
 
 
 def write_trials(results: list[Any], hold_s: float, output: render.Format) -> None:

@@ -20,9 +20,9 @@ WORDS = {
     "unknown": "unknown",
     "owed": "owed",
 }
-"""The word for each standing. An object that equals its manifest shows its readiness instead."""
+"""The label for each object state (`standing`). An object that matches its manifest shows its readiness instead."""
 PROGRESS = {"pending": "progressing"}
-"""The readiness that is not called by its own name."""
+"""Readiness states that are displayed under another name."""
 REMOVED = {"delete": "deleted", "release": "let go, and stays as it is"}
 CLUSTERS_NAMED = 4
 """The most clusters that one change names; the rest are counted, except with `-o wide`."""

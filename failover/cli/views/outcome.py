@@ -1,4 +1,4 @@
-"""Ends a command that changes something: says what is missing and the next command, and gives the exit code."""
+"""Prints the outcome of a changing command, with missing changes and the next command to run, and picks the exit code."""
 
 from typing import TYPE_CHECKING, Any
 

@@ -1,4 +1,4 @@
-"""Shows a plan: its reach, its changes, its reasons and its refusals."""
+"""Shows a plan: its blast radius, changes, reasons and refusals."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -17,9 +17,9 @@ Row = dict[str, Any]
 def show_plan(
     answer: Row, output: render.Format, *, inspecting: bool = False, if_refused: str = REFUSED
 ) -> None:
-    """Write a plan: how far it reaches, what changes in each application, why, and which rules refuse it.
+    """Write a plan's blast radius, each application's changes, their reasons, and the rules that refuse the plan.
 
-    `inspecting`: also where rights are missing, as far as the clusters could be read. `if_refused`: the heading of refusals.
+    `inspecting`: show what could be read even if permissions are missing. `if_refused`: the heading above refusals.
     """
     if render.data(answer, output):
         return

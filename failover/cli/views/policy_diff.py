@@ -15,9 +15,9 @@ from failover.model.objects import Manifest
 from failover.policy.bundle import Bundle, documents_by_name
 
 LINES_MAX = 200
-"""Of one file or object, unless `-o wide` asks for all."""
+"""The most diff lines shown for one file or object, except with `-o wide`."""
 CONSEQUENCES_MAX = 50
-"""Unless `-o wide` asks for all."""
+"""The most consequences shown, except with `-o wide`."""
 CAUSES = {"Application": "application", "Cluster": "cluster", "DNSZone": "zone"}
 """How a consequence names each kind of document as its `cause`."""
 COLOURS = {"+": Colour.GREEN, "-": Colour.RED}
@@ -83,7 +83,7 @@ def _change(name: str, before: str | None, after: str | None) -> PolicyChange:
 def with_consequences(
     changes: list[PolicyChange], consequences: Sequence[Data], before: Bundle
 ) -> list[PolicyChange]:
-    """Each consequence stands at the file that defined its cause; failing that, at the fleet's file or the first change."""
+    """Attach each consequence to the file that defined its cause, or else to the Fleet's file or the first change."""
     if not changes or not consequences:
         return changes
     places: dict[str, int] = {}
@@ -112,7 +112,7 @@ def show_changes(changes: list[PolicyChange], output: render.Format) -> None:
 
 
 def _show_consequences(consequences: list[Data], output: render.Format) -> None:
-    """They come last, so that they stand above the question. Refusals come first among them."""
+    """Show the consequences, refusals first. They follow the diff, so that they appear just above the confirmation prompt."""
     if not consequences:
         return
     render.line()

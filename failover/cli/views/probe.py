@@ -31,7 +31,7 @@ def write_probes(found: dict[str, Any], output: render.Format) -> int:
 
 
 def _all_well(rows: list[dict[str, object]]) -> bool:
-    """An API server that tells strangers nothing is well if it can be read."""
+    """Whether all probes pass. An API server that rejects anonymous probes passes if its workloads can be read."""
     unread = (Outcome.LOCAL.value, Outcome.SERVER_ERROR.value)
     read = {
         row["subject"] for row in rows if row["signal"] == Signal.WORKLOADS and row["outcome"] not in unread

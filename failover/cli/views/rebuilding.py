@@ -1,4 +1,4 @@
-"""Shows the commands with which a person clones an old writer anew."""
+"""Shows the commands with which a person rebuilds an old database primary as a standby database."""
 
 from typing import Any
 
@@ -8,7 +8,7 @@ from failover.model.reasons import SHELL_PROMPT
 
 
 def show_commands(answer: dict[str, Any], output: render.Format) -> None:
-    """`answer`: the plan of a rejoin. Raises Stop if something else refuses it."""
+    """Show the manual steps from a rejoin's plan. Raises Stop if the plan is refused for another reason."""
     steps = next((one for one in answer["refusals"] if one["code"] == "by-hand"), None)
     if steps is None and answer["refusals"]:
         raise stop_for(answer)

@@ -69,7 +69,7 @@ def _seconds(value: float | None) -> str:
 
 
 def write_promises(promises: "Sequence[Promise]", *, last: bool) -> None:
-    """`last`: with a column for the last drill."""
+    """Write a table of objectives and measured results. `last`: add a column for the previous drill."""
     from failover.execution.drills import wording
 
     rows = [

@@ -40,12 +40,16 @@ NOTES_SHOWN = 4
 UNKNOWN_PART = " + ?"
 """Follows a count that leaves out workloads which cannot be read."""
 ROWS_LEFT = 3
-"""Rows of a table that stay, however small the screen is."""
+"""The number of problem-free rows that a table keeps, however small the screen is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Table:
-    """One table. A narrow screen leaves out the columns `optional`; a low one the rows that are `quiet`, or all if `spare`."""
+    """A table that shrinks to fit the terminal.
+
+    A narrow screen drops the `optional` columns. A short screen drops the `quiet` (problem-free) rows, or the whole table if
+    `spare`.
+    """
 
     headings: Sequence[str]
     rows: Sequence[Sequence[object]]
@@ -55,14 +59,14 @@ class Table:
     hidden: int = 0
 
     def without_quiet_rows(self, excess: int) -> "Table":
-        """The table with up to so many quiet rows fewer, the last ones first."""
+        """Drop problem-free rows from the end, to save up to `excess` lines."""
         leave_out = [at for at, quiet in enumerate(self.quiet) if quiet][ROWS_LEFT:]
         leave_out = leave_out[-excess - 1 :] if excess > 0 and len(leave_out) > 1 else []
         rows = [row for at, row in enumerate(self.rows) if at not in leave_out]
         return replace(self, rows=rows, quiet=(), hidden=len(leave_out))
 
     def write(self, *, wide: bool) -> None:
-        """Write it; `wide`: whole, however narrow the screen is."""
+        """Write the table. `wide`: keep all columns, however narrow the screen is."""
         render.table(self.headings, self.rows, optional=self.optional, wide=wide)
         if self.hidden:
             render.line(f"… {self.hidden} more without problems: `failover status -o wide`")
@@ -102,14 +106,14 @@ def show(status: Status, output: render.Format, user: User | None = None) -> Non
 
 
 def _member_state(member: EtcdMemberRow) -> str:
-    """The member's condition above the tables says why it does not serve."""
+    """Return an etcd member's state. The reason for any trouble is shown above the tables."""
     if member["trouble"]:
         return "does not serve"
     return "leads" if member["leads"] else "follows" if member["voters"] else "answers"
 
 
 def _fit(tables: Iterable[Table], excess: int) -> list[Table]:
-    """The tables with `excess` lines fewer, as far as that leaves out no problem."""
+    """Shorten the tables by up to `excess` lines, without hiding any problem."""
     fitted = []
     for table in tables:
         if table.spare and excess > 0:
@@ -120,7 +124,7 @@ def _fit(tables: Iterable[Table], excess: int) -> list[Table]:
 
 
 def headlines(status: Status, conditions: Sequence[Condition]) -> list[Coloured]:
-    """One line; of a stale status two: that it is stale, and what it said."""
+    """Return the headline. A stale status gets two lines: a warning, and the last known headline."""
     word, sentence = headline_of(status, conditions)
     if not is_current(status):
         return [stale(status), Coloured(f"{age(status['at'])} ago: {word}: {sentence}", Colour.YELLOW)]
@@ -331,7 +335,7 @@ def _others(status: Status, *, wide: bool) -> list[Table]:
 
 
 def _drills(status: Status) -> list[Table]:
-    """A low screen leaves them out: a note tells of each problem."""
+    """Return the drill tables. A short screen may drop them, because each problem also has a note."""
     if (drills := status.get("drills")) is None:
         return []
     now = clock.now()

@@ -1,4 +1,4 @@
-"""`failover survivability`: shows what the loss of each domain would mean, and which promises of the policy would break."""
+"""`failover survivability`: shows the effect of losing each domain, and which objectives (`promises`) would be missed."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -12,7 +12,7 @@ ANSWERS = {True: "yes", False: "NO", None: "unknown"}
 
 
 def show(found: dict[str, Any], output: render.Format) -> int:
-    """Show the answer; the exit code."""
+    """Show the results and return the exit code."""
     if not render.data(found, output):
         _show(found, wide=output is render.Format.WIDE)
     return exit_codes.DONE if found["holds"] else exit_codes.UNHEALTHY
@@ -94,7 +94,7 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
 
 
 def _show_clients(outcomes: list[dict[str, Any]], *, wide: bool) -> None:
-    """Losses and applications with the same shares are one row."""
+    """Show each cluster's share of clients after each loss. Losses and applications with equal shares share a row."""
     domains: dict[tuple[str, str], list[str]] = {}
     for item in outcomes:
         applications: dict[str, list[str]] = {}
