@@ -43,13 +43,15 @@ POLL_S = 0.2
 PATIENCE_S = 0.5
 """How long each check waits for the slowest cluster."""
 FRESH_S = 5.0
-"""How old a reading may be, counted from its request."""
+"""The maximum age of a workload read, counted from its request."""
 RECENT_S = 15.0
-"""The same after a loss, where clients fail meanwhile and `onShortage` is not `hold`: a healthy cluster is read more often."""
+"""Replaces `FRESH_S` after a loss, unless `onShortage` is `hold`, since clients fail meanwhile. Healthy clusters are read more
+often.
+"""
 REFRESH_S = 4.0
 """How long an unchanged workload is not read again."""
 STOPPED_S = 1.0
-"""The same for one that must be gone: older API servers tell no change of pods that are still ending."""
+"""Replaces `REFRESH_S` for a workload that must stop: older API servers report no change for terminating pods."""
 
 Ended = StepDone | StepFailed
 
@@ -163,7 +165,7 @@ class WaitingSteps:
     async def _read_in_background(
         self, run: Run, cluster: ClusterName, refs: Sequence[WorkloadRef], stopped: Collection[WorkloadRef]
     ) -> None:
-        """Read workloads. Of those that a run has stopped, the pods too: a status leaves out pods that are still ending."""
+        """Reads workloads, and also the pods of the `stopped` ones, because a workload's status omits terminating pods."""
         reading = await self._reader.read(run, cluster, refs)
         if (watch := self._unchanged.pop((run.id, cluster), None)) is not None:
             watch.cancel()
@@ -181,7 +183,7 @@ class WaitingSteps:
                     self._gone[cluster, ref] = asked
 
     def _ready_already(self, run: Run, actions: Sequence[Observe]) -> Iterator[StepDone]:
-        """After a loss, clients wait for no new reading where a recent one shows enough ready replicas."""
+        """Completes the waits for which a recent read shows enough ready replicas, so that a failover needs no new read."""
         context = self._context
         now, steps = context.now().mono, context.runs.get(run.id, run).plan.by_id
         for step in (action.step for action in actions):
@@ -256,7 +258,9 @@ class WaitingSteps:
         return None
 
     def _is_silent(self, cluster: ClusterName) -> bool:
-        """Its API server has not answered of late, and clients are served there: what it runs is taken for granted."""
+        """Whether the cluster serves clients while its API server is unresponsive. Its last known replicas are then assumed to
+        run.
+        """
         context = self._context
         verdict = context.judgement.of_cluster(cluster)
         silent_s = context.now().mono - self._reader.answered_mono(cluster)

@@ -1,10 +1,10 @@
 """Runs the policy's schedules. A missed or failed job counts as unknown, never as healthy.
 
-APScheduler's triggers say when a job is due, and the `Clock` port says what time it is. Jobs run on the event loop, one
-instance each, and missed times are merged into one.
+APScheduler's triggers say when a job is due, and the `Clock` port gives the time. Jobs run on the event loop, one instance
+each, and missed start times are merged into one.
 
-Only the leader runs the calendar. A new leader learns from the journal how earlier jobs ended, and from `schedule_history`
-since when each schedule exists: what came due since then and did not end was missed, except a drill whose window is still open.
+Only the leader runs the calendar. A new leader reads earlier results from the journal, and each schedule's start date from
+`schedule_history`. A job that came due since then and has no result was missed, except for a drill that may still start late.
 """
 
 import asyncio
@@ -34,13 +34,13 @@ GRACE_S = 300
 DUTY_EVERY_S = 0.5
 RETRY_S = 5.0
 FIRST_ANSWER_S = 60.0
-"""Survivability is computed so soon after a leader starts."""
+"""The delay between a leader's start and its first survivability check."""
 REPEAT_S = 300.0
 """A check that failed, was missed or found a broken objective is repeated this often, so that its page ends with its cause."""
 
 WINDOW = timedelta(hours=1)
 CALM_S = 30.0
-"""After a run, a drill that has waited lets the inventories and checks catch up for so long."""
+"""How long a delayed drill waits after a run, so that inventories and checks can catch up."""
 
 
 @dataclass(slots=True)
@@ -103,7 +103,9 @@ class Calendar:
                 task.cancel()
 
     async def _follow_duty(self) -> None:
-        """Start with a new leadership, and stop with its end. Raises StoreError: then nothing has started."""
+        """Starts the schedules on becoming leader, and stops them when leadership ends. Raises StoreError before anything has
+        started.
+        """
         context, now = self._context, self._context.now()
         epoch = context.leadership.epoch if context.leadership.acting(now) else None
         if epoch == self._epoch:
@@ -207,7 +209,9 @@ class Calendar:
             await self._context.ports.clock.sleep(DUTY_EVERY_S)
 
     def _is_to_repeat(self, schedule: Schedule, now: datetime) -> bool:
-        """A repeat waits for the end of a run or a pause: its refusal would replace the result that it should check."""
+        """Whether to repeat a failed check now. Repeats wait out a run or pause, since a refusal would overwrite the result to
+        recheck.
+        """
         context, name = self._context, schedule.name
         if schedule.job not in CHECKS or name not in self._last:
             return False
@@ -314,7 +318,10 @@ def times(schedule: Schedule) -> tuple[str, str, float]:
 
 
 def window_end(context: Context, schedule: Schedule, due: datetime) -> datetime | None:
-    """At most half of the time until it is due again. None for a job that does not wait, or a drill that has begun since."""
+    """Returns the latest time at which a delayed drill may start, at most halfway to its next due time.
+
+    None for a job that never waits, or a drill that has already begun.
+    """
     drill = drill_of(context.policy, schedule.name)
     if drill is None or drill.how is How.PLAN:
         return None
@@ -325,7 +332,10 @@ def window_end(context: Context, schedule: Schedule, due: datetime) -> datetime 
 
 
 async def wait_for_calm(context: Context, schedule: Schedule, until: datetime, *, taken_over: bool) -> None:
-    """`taken_over`: it was due under an earlier leader, and this one may still lack votes and inventories."""
+    """Delays a drill until no run has been open for `CALM_S`, at most until `until`.
+
+    `taken_over`: the drill came due under an earlier leader, and this leader may still lack votes and inventories.
+    """
 
     def is_busy() -> bool:
         return bool(context.open_runs()) or (taken_over and context.judgement.warm_up is not None)

@@ -1,4 +1,4 @@
-"""The drills of the policy as entries of the calendar."""
+"""Turns the policy's drills into schedules for the calendar."""
 
 from dataclasses import replace
 
@@ -13,7 +13,7 @@ from failover.model.schedule import JobKind, Schedule
 
 
 def schedules_of(policy: Policy) -> tuple[Schedule, ...]:
-    """The policy's own, and one for each drill with a `cron`. No schedule has a slash in its name."""
+    """Returns the policy's schedules, plus one per drill with a `cron`. Names cannot collide: the policy's own contain no slash."""
     drills = (
         Schedule(
             name=ScheduleName(f"{DRILL_PREFIX}{one.name}"),
@@ -33,7 +33,7 @@ def drill_of(policy: Policy, schedule: str) -> Drill | None:
 
 
 def unplayed(context: Context, finished: JobFinished) -> list[tuple[str, Entry]]:
-    """The entries of a drill that was due, and whose job did not get as far as to journal it."""
+    """Returns the journal entries for a scheduled drill that was missed or refused before it could journal anything."""
     drill = drill_of(context.policy, finished.schedule)
     if drill is None or finished.result == "done":
         return []

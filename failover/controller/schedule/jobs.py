@@ -78,7 +78,7 @@ async def check_survivability(context: Context) -> str:
 
 
 async def deep_probe(context: Context) -> str:
-    """Check inventory, access rights and DNS of everything. Raises FailoverError with all problems."""
+    """Checks the inventories, permissions and DNS zones of the whole fleet. Raises FailoverError with all problems."""
     policy, ports = context.policy, context.ports
     await context.observed.refresh(policy, ports.clusters, ports.zones)
     wrong = [f"{name}: {text}" for name, text in context.observed.inventory_errors.items()]

@@ -1,4 +1,7 @@
-"""Keeps since when each schedule exists in its present form, so that earlier due times are not reported as missed."""
+"""Records since when each schedule has had its current times, so that earlier due times are not reported as missed.
+
+In names, `promises` are these records.
+"""
 
 import asyncio
 import json
@@ -30,7 +33,7 @@ class ScheduledTimes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedSchedule:
-    """The form in which the store keeps them."""
+    """The stored form of all `ScheduledTimes`."""
 
     promises: tuple[ScheduledTimes, ...] = ()
 
@@ -76,7 +79,7 @@ class ScheduleHistory:
         self._promises = made
 
     async def save(self, epoch: Epoch | None) -> None:
-        """Save them if they changed. Only the leader may. Raises StoreError."""
+        """Saves the schedules if they changed. Only the leader may save. Raises StoreError."""
         if epoch is None or self._promises == self._saved:
             return
         async with self._saving:

@@ -39,7 +39,7 @@ class AppliedWindow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedWindow:
-    """The form in which the store keeps it."""
+    """The stored form of the applied windows."""
 
     applied: tuple[AppliedWindow, ...] = ()
 
@@ -56,7 +56,7 @@ class Windows:
         self._tried: dict[str, float] = {}
 
     def lay_down(self) -> None:
-        """The leadership has ended: load again what was applied before the next use."""
+        """Drops the cached windows when leadership ends, so that they are reloaded before the next use."""
         self._applied = None
 
     async def follow(self) -> None:

@@ -1,6 +1,6 @@
-"""Reconciles the limits of an autoscaler in its manifest with the minimum that a failover has raised.
+"""Reconciles an autoscaler's limits in its manifest with the minimum that a failover has raised.
 
-A deploy keeps the raised minimum, and the failback then ends at the limits of the manifest that the cluster has got.
+A deploy keeps the raised minimum. The failback then restores the limits of the manifest that was deployed to that cluster.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Pauses after a target could not be read: longer each time, and never shorter than it asked for."""
+"""Computes the back-off after a failed read of a cluster or zone: longer each time, and never shorter than the target asked for."""
 
 from collections.abc import Hashable
 

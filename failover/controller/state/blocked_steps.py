@@ -1,4 +1,4 @@
-"""Keeps what blocked the steps of running runs at their last attempt. In memory only: after a restart every step is tried again."""
+"""Remembers why steps of running runs were blocked at their last attempt. In memory only: after a restart every step is retried."""
 
 from collections.abc import Iterable
 
@@ -29,7 +29,9 @@ class BlockedSteps:
         steps[step] = (before or BlockedStep()).again(refusal, now_mono)
 
     def target_answers(self, run: RunId, steps: Iterable[StepId]) -> None:
-        """Their target could be read: errors no longer block these steps. What guards said stands until they are asked again."""
+        """Clears read errors from these steps, since their target answers again. A guard's refusal remains until it is
+        reevaluated.
+        """
         blocked = self._blocked.get(run, {})
         for step in steps:
             before = blocked.get(step)
@@ -37,9 +39,9 @@ class BlockedSteps:
                 blocked[step] = BlockedStep(refused_mono=before.refused_mono, blocked_s=before.blocked_s)
 
     def remove(self, run: RunId, step: StepId) -> None:
-        """The guards permit the step."""
+        """Unblocks a step that the guards now permit."""
         self._blocked.get(run, {}).pop(step, None)
 
     def forget(self, run: RunId) -> None:
-        """The run is over, halted, or another controller's."""
+        """Drops the blocked steps of a run that has ended, halted or passed to another controller."""
         self._blocked.pop(run, None)

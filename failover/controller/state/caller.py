@@ -10,9 +10,11 @@ from failover.model.user import User
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
-    """`user`: None on the controller's own machine, where every command is permitted. `brief`: the answer leaves out the plan.
+    """Who sent a command.
 
-    `unled`: no controller and no other command is at work. `blank_receipt`: of a user's change, without the answer.
+    `user`: None on the controller's own machine, where every command is permitted. `brief`: omit the plan from the answer.
+    `unled`: no controller and no other command is running. `blank_receipt`: the journal entry for a user's change, still
+    without the answer.
     """
 
     actor: str

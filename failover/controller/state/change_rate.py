@@ -1,7 +1,7 @@
 """Counts changes to each target, for the rate limit (I12).
 
-A change counts from its permit on, not from its sending: the journal is written in between, and another run must not use the
-same room.
+A change counts as soon as it is permitted. The journal is written before the change is sent, and meanwhile another run must not
+use the same share of the limit.
 """
 
 from collections import Counter, defaultdict, deque
@@ -26,7 +26,7 @@ class ChangeRate:
         return dict(self._latest)
 
     def last_sent(self, now_mono: float) -> dict[str, float]:
-        """The same, but a permitted change counts as sent now."""
+        """Like `latest`, but a permitted change counts as sent now."""
         return self._latest | {target: now_mono for target, count in self._permitted.items() if count > 0}
 
     def last_second(self, now_mono: float) -> dict[str, int]:

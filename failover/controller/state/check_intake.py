@@ -1,6 +1,7 @@
-"""Passes each answer about an application on to the checks, once and in order, and keeps requests by name for drills and `rto`.
+"""Passes each application check result from the vantages to `Checks`, once and in order.
 
-Requests on kept connections are counted apart, so that they reach neither `stopAt` nor `rto`.
+Also stores requests `by name`, which go through DNS as a client's do, for drills and `rto`. Requests on long-lived (`kept`)
+connections are counted separately, so that they affect neither `stopAt` nor `rto`.
 """
 
 from failover.controller.drills.kept import order_id
@@ -21,7 +22,7 @@ class CheckIntake:
         self._applications: tuple[Policy | None, dict[ApplicationName | None, Application]] = (None, {})
 
     def take(self, observation: Observation, suspect: str) -> None:
-        """`suspect`: why its vantage does not trust itself. Drops an answer about something that the policy does not have."""
+        """Records one result, unless its subject is not in the policy. `suspect`: why the vantage distrusts its own results."""
         context, cluster = self._context, observation.subject.cluster
         application, clusters = self._application(observation), context.policy.fleet.region_of
         if application is None or not _is_known(application, observation):
@@ -54,7 +55,9 @@ class CheckIntake:
         return self._applications[1].get(observation.subject.application)
 
     def _has_path_problem(self, observation: Observation) -> bool:
-        """Whether the vantage fails the cluster's own probe too, although the cluster is not down. Its verdict tells of that."""
+        """Whether the vantage also fails the cluster's own probe, although the cluster is not down. The cluster's verdict reports
+        that.
+        """
         cluster = ClusterName(observation.subject.cluster or observation.reached)
         verdict = self._context.judgement.of_cluster(cluster)
         if verdict is None or verdict.kind.no_longer_serves:

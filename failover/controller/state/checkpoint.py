@@ -1,4 +1,7 @@
-"""A checkpoint: the journal's state as text. It only saves time, so one that does not fit is discarded."""
+"""Converts the state derived from the journal to and from a text checkpoint, which avoids replaying every entry.
+
+A checkpoint only saves time, so an unusable one is discarded.
+"""
 
 import hashlib
 import json
@@ -25,7 +28,7 @@ from failover.model.resting import RestingRecord
 
 CHECKPOINT_KEY = "checkpoint"
 FORMAT = "checkpoint 1"
-"""A release that folds the same entries otherwise needs another one. tests/promises/test_checkpoint.py notices that."""
+"""Must change when a release derives a different state from the same entries. tests/promises/test_checkpoint.py detects that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,7 +57,7 @@ Frozen = tuple[SavedJournal, list[Run], list[ClusterLedger]]
 
 
 def frozen(state: JournalState) -> Frozen:
-    """Quick. The state may then change while `text_of` works."""
+    """Takes a quick snapshot, so that the state may change while `text_of` serializes the snapshot."""
     rest = SavedJournal(
         head=state.head,
         hash=state.hash,
@@ -104,7 +107,7 @@ def state_in_data(data: Any) -> JournalState | None:
 
 
 def state_in(text: str) -> JournalState | None:
-    """None if it has another format, or is damaged."""
+    """Parses a checkpoint. Returns None if it is damaged or has another format."""
     try:
         lines = _lines(text)
         form, digest, count = json.loads(next(lines))

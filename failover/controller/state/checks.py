@@ -1,4 +1,8 @@
-"""Collects the answers to application checks from all vantages, and says where clients are served. A standby does so too."""
+"""Collects application check results from all vantages, and determines in which clusters clients are served.
+
+Standby controllers do this too. A direct check goes to one cluster, and a request `by name` goes through DNS. An application's
+`duty` says which clusters should serve it.
+"""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -14,7 +18,7 @@ from failover.model.policy import Policy
 from failover.probes.check_definitions import CheckScope, CheckScopes
 
 NO_CLUSTER = ClusterName("")
-"""Where a request by name arrives if its address is no cluster's, as behind a proxy."""
+"""The placeholder cluster for a request whose DNS answer matches no cluster, for example behind a proxy."""
 LATE_S = 5.0
 NOT_READ_YET = CheckScope(unchecked="its workloads have not been read yet")
 NO_CHECK = "no check can be inferred from the cluster's probe and endpoint"
@@ -41,8 +45,10 @@ class _DNSAnswer(NamedTuple):
 
 @dataclass(slots=True)
 class _OfApplication:
-    """`passed`: by host and cluster, the strongest way in which a request has ever passed there. `passes`: its latest pass,
-    unless the check has got another answer since. `led_to`: by host and vantage, where the latest DNS answer led.
+    """The check state of one application.
+
+    `passed`: by host and cluster, the strongest certificate level with which a request has ever passed. `passes`: the latest
+    pass, unless a different result followed. `led_to`: by host and vantage, the clusters in the latest DNS answer.
     """
 
     duty: CheckScope = NOT_READ_YET
@@ -60,7 +66,9 @@ class _OfApplication:
 
 
 class Checks:
-    """`changes` grows whenever a check begins or ends to fail, or has failed for a minute."""
+    """The check results of all applications. `changes` increases whenever a check starts or stops failing, or has failed for a
+    minute.
+    """
 
     def __init__(self, mono: Callable[[], float]) -> None:
         self._mono = mono
@@ -71,7 +79,7 @@ class Checks:
         self.changes = 0
 
     def follow(self, policy: Policy, duties: CheckScopes, definitions: Iterable[ProbeDefinition]) -> None:
-        """Takes on the requests that vantages send now. An application with `check: false` forgets its earlier passes."""
+        """Updates the set of checks that vantages send. For an application with `check: false`, earlier passes are forgotten."""
         self._vantages = max(1, min(VANTAGES_MIN, len(policy.fleet.vantages)))
         before, self._applications = self._applications, {}
         for application in policy.applications:
@@ -92,7 +100,7 @@ class Checks:
             known.passes = {at: one for at, one in known.passes.items() if at[1] in known.duty.serving}
 
     def forget_outage(self, subject: Subject) -> None:
-        """A cluster, or one application there, answers again after an outage. The requests that failed meanwhile are over."""
+        """Discards the results from an outage, once the cluster, or one application there, answers again."""
         for name, known in self._applications.items():
             if subject.application in (None, name):
                 known.series = {
@@ -103,9 +111,9 @@ class Checks:
     # -- answers -------------------------------------------------------------------------------------------------------
 
     def take(self, observation: Observation, host: str, at_mono: float, *, counts: bool) -> bool | None:
-        """Notes one answer, and returns what it means for clients (see `meaning_of`).
+        """Records one result, and returns what it means for clients (see `meaning_of`).
 
-        `counts` is false if its vantage has trouble of its own with the way to the cluster.
+        `counts` is false if the vantage has its own network problem in reaching the cluster.
         """
         name, by_name = observation.subject.application, observation.signal is Signal.BY_NAME
         known = self._applications.get(name) if name else None
@@ -140,9 +148,9 @@ class Checks:
         return meaning
 
     def _end_old_failures_by_name(self, known: _OfApplication, cluster: ClusterName, at_mono: float) -> None:
-        """A cluster with a small DNS weight gets few requests by name, so their own passes would take many minutes to end a failure.
+        """Clears a failure seen through DNS after a minute without failures, if the cluster's direct checks pass.
 
-        A minute without a failure is enough while the cluster's direct checks pass.
+        A cluster with a small DNS weight gets so few requests through DNS that those alone would take many minutes to clear it.
         """
         direct = [
             (known.series.get(key), known.definitions[key]) for key in known.at_cluster.get(cluster, ())
@@ -268,7 +276,7 @@ class Checks:
                     yield from [(key.cluster, found)] if found.state is ServiceState.FAILING else ()
 
     def of_application(self, application: ApplicationName) -> ServiceState:
-        """Over all clusters that should serve it, by the checks alone."""
+        """Returns the application's worst state over all clusters that should serve it, judged only by the checks."""
         found = [self.finding(application, one) for one in self.duty(application).serving]
         worst = worst_of([*found, *(one for _, one in self.failures_by_name(application))])
         return worst.state if worst else ServiceState.UNVERIFIED
@@ -283,7 +291,7 @@ class Checks:
         }
 
     def uncovered(self) -> Places:
-        """Empty clusters whose certificate does not cover a name for which another cluster has one."""
+        """Returns the empty clusters whose certificate does not cover a DNS name that another cluster's certificate covers."""
         found, now = {}, self._mono()
         for name in sorted(self._troubled & self._applications.keys()):
             known = self._applications[name]
@@ -304,7 +312,7 @@ class Checks:
         return sorted([host, cluster, how.value] for (host, cluster), how in known.passed.items())
 
     def restore(self, application: ApplicationName, passes: Iterable[Iterable[str]]) -> None:
-        """Without this, a restart during a failure would turn it into a check that has never passed."""
+        """Restores the earlier passes. Otherwise, after a restart, a failing check would look like a check that has never passed."""
         known = self._applications.get(application)
         for host, cluster, how in passes:
             if known is not None and how in STRENGTH:
@@ -327,7 +335,7 @@ def _fresh_s(definition: ProbeDefinition, addresses: int = 1) -> float:
 
 
 def _answer_of(result: CheckResult) -> Answer:
-    """A vantage of an earlier release reports only an outcome."""
+    """Returns the result's `Answer`, derived from the outcome if a vantage of an earlier release sent none."""
     by_outcome = {
         Outcome.OK: Answer.PASSED,
         Outcome.SERVER_ERROR: Answer.SERVER_ERROR,
