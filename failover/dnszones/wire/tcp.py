@@ -22,7 +22,7 @@ IDLE_MAX_S = 3.0
 """A connection idle for longer is not used again: PowerDNS closes after 2 to 5 s, Knot after 10 s, BIND after 30 s."""
 
 STOOD_STILL_S = 0.5
-"""A timeout that comes later than this was held up: the process was frozen, or its machine was."""
+"""A timeout that fires later than this shows that the process or its machine was paused."""
 
 
 class _ConnectionFault(Exception):

@@ -1,1 +1,1 @@
-"""Drills: their fold, what they measure, and what one does next. A drill is the parent of a drain and a failback."""
+"""The logic of drills: their history, measurements, next action and report. A drill consists of a drain and a failback."""

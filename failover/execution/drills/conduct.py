@@ -1,4 +1,7 @@
-"""Decides what a drill does next, from its entries, its runs and the present fleet. A new leader decides the same."""
+"""Decides a drill's next action from its journal entries, its runs and the fleet's state, so that a new leader decides the same.
+
+In names, "go home" means fail back, and a drill "turns" when it is cut short.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -12,15 +15,16 @@ from failover.model.journal import Run, RunState
 
 FAILBACKS_MAX = 3
 MEASURES_S = 120.0
-"""So long after its drain a drill waits for resolvers, also if it holds for less."""
+"""How long a drill waits for resolvers after its drain, even if its hold is shorter."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillMoment:
-    """The present. `runs`: the drill's own, in order. `away`: something that they moved has not failed back.
+    """A drill's current situation. `runs`: its runs, in order. `away`: something awaits failback. `measurable`: every
+    application's recovery time is known.
 
-    The others are sentences, or "". `failing`: too many requests fail. `unhealthy`: a cluster is. `barred`: it must not go home.
-    `first`: a run that comes first. `left`: changes of its drain that its failback has left. `measurable`: every application's recovery is known.
+    The strings are messages, or "". `failing`: too many requests fail. `unhealthy`: a cluster is unhealthy. `barred`: failback
+    is not allowed. `first`: another run has priority. `left`: changes of the drain that the failback did not undo.
     """
 
     now: datetime
@@ -57,7 +61,7 @@ class GoHome:
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """`stranded`: says that it is not home; "" if it is."""
+    """End the drill. `stranded`: a message if it has not failed back, otherwise ""."""
 
     stranded: str = ""
 
@@ -126,7 +130,9 @@ def _hold(record: DrillRecord, drain: Run, sight: DrillMoment) -> Move | None:
 
 
 def _given_up(failbacks: tuple[Run, ...]) -> str:
-    """One that gave way to a loss is no attempt. A person who aborts one wants no other."""
+    """Why the drill stops trying to fail back, or "": a person aborted a failback, or too many failed. A failback that yielded to
+    an outage does not count.
+    """
     tried = [one for one in failbacks if not gives_way(one)]
     if tried and tried[-1].abort is not None:
         return f"{tried[-1].abort.actor} aborted its failback"

@@ -1,4 +1,6 @@
-"""The last entry of a drill: its outcome against the promises, and where the time went."""
+"""Builds a drill's final journal entry: whether the `rto` and `rpo` objectives ("promises") were met, and how long each phase
+took.
+"""
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime
@@ -18,7 +20,9 @@ NAMED = 3
 def ending(
     record: DrillRecord, runs: Sequence[Run], requests: Requests, stranded: str, kept: KeptRequests | None
 ) -> DrillEnded:
-    """`stranded`: says that it is not home. `kept` is named in the sentence, and never changes the outcome."""
+    """The final entry. `stranded`: a message if the drill has not failed back. `kept`: requests on persistent connections, which
+    never affect the outcome.
+    """
     outcome, sentence = _verdict(record, requests, kept)
     if stranded:
         before = f"{sentence}; " * (outcome is not DrillOutcome.PASSED and not stranded.endswith(sentence))
@@ -78,7 +82,7 @@ def _verdict(record: DrillRecord, requests: Requests, kept: KeptRequests | None)
 
 
 def broken_promises(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iterator[str]:
-    """Unknown keeps no promise."""
+    """A message for each missed objective. An unknown measurement counts as missed."""
     for one in recoveries:
         if one.seconds is None:
             yield f"the recovery of {one.application} is unknown: {one.note}"

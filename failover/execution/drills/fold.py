@@ -1,4 +1,4 @@
-"""Folds the entries of drills and measured incidents. It keeps a year of them, also after their runs are forgotten."""
+"""Rebuilds the history of drills and measured incidents from the journal. Keeps a year, even after their runs are forgotten."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -94,7 +94,7 @@ def _continued(
 
 
 def fold_drills(entries: Iterable[JournalEntry]) -> DrillHistory:
-    """As of the last of these entries. Those with the `run` `DRILLS` are enough."""
+    """The history after these entries. Only entries whose `run` is `DRILLS` are needed."""
     history = DrillHistory()
     for entry in entries:
         history = history.after(entry)

@@ -1,4 +1,4 @@
-"""Adds up a drill's requests on kept connections, and puts the result into words."""
+"""Totals and describes a drill's requests on "kept" connections: those that vantages hold open while traffic moves."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from failover.model.kept_connections import KeptRequests, KeptTarget
 
 UNMEASURED_MAX = 10
-"""Targets that the journal names."""
+"""The most unmeasured targets that the journal lists."""
 NOT_REPORTED = "no vantage reported a kept connection; older vantages keep none"
 REMEDY = (
     "A client that keeps its connection stays with the ingress after the pods have stopped. Limit the age of connections at the "
@@ -35,7 +35,9 @@ class KeptSeries:
 def kept_requests(
     targets: Sequence[KeptTarget], series: Sequence[KeptSeries], until_mono: float
 ) -> KeptRequests:
-    """A failure always counts. A series without one counts only if it lasted until `until_mono`, when the clients turned home."""
+    """Totals the requests. Failures always count. A series without failures counts only if it lasted until the failback began
+    (`until_mono`).
+    """
     by_target: dict[tuple[str, str, str], list[KeptSeries]] = defaultdict(list)
     for one in sorted(series, key=lambda one: one.vantage):
         by_target[one.target].append(one)
@@ -64,7 +66,7 @@ def _why_unmeasured(heard: Sequence[KeptSeries]) -> str:
 
 
 def with_more_failures(heard: KeptRequests | None, journaled: KeptRequests | None) -> KeptRequests | None:
-    """An earlier leader may have journaled failures of a vantage that has gone since."""
+    """The count with more failures. An earlier leader may have journaled failures from a vantage that is now gone."""
     lost = journaled is not None and (journaled.failed or 0) > ((heard and heard.failed) or 0)
     return journaled if lost else heard
 

@@ -1,4 +1,4 @@
-"""Turns requests by name into times of recovery, counts, and the verdict that too many fail."""
+"""Evaluates the vantages' requests to applications' DNS names: recovery times, request counts, and whether too many requests fail."""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -14,8 +14,8 @@ from failover.model.text import some
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveTimes:
-    """Monotonic seconds of one application's move. `named_mono`: its names were changed. `fresh_mono`: a vantage that has not
-    asked since counts as silent. `proxied_mono`: from then on, a success behind a proxy cannot come from the sources.
+    """The monotonic times of one application's move. `named_mono`: its DNS records changed. `fresh_mono`: a vantage with no
+    request since then counts as silent. `proxied_mono`: a later success through a proxy cannot come from the source clusters.
     """
 
     sources: Collection[ClusterName]
@@ -47,7 +47,9 @@ def recovery_of(application: Application, samples: Iterable[NameSample], move: M
 
 
 def provable(recoveries: Iterable[Recovery], began: DrillBegan) -> Iterator[Recovery]:
-    """An application that is not proven has no time of recovery. It is listed only if it has an `rto`, which is then not kept."""
+    """The recoveries to report. An application that the drill cannot measure is included only if it has an `rto`, which counts as
+    missed.
+    """
     for one in recoveries:
         if began.can_prove(one.application):
             yield one

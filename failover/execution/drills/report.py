@@ -1,4 +1,6 @@
-"""The facts of a drill's report. They come from the entries up to the drill's last, so a later journal gives the same report."""
+"""Collects the data for a drill's report. Journal entries after the drill's last are ignored, so the report is reproducible. A
+`Promise` is an `rto` or `rpo` objective with its measurement.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -26,7 +28,7 @@ from failover.model.text import capitalised, some
 
 UNDER_WAY, INCIDENT = "under way", "incident"
 PLANNED = "only planned"
-"""A drill of the way `plan` that has passed. It must not read as one that moved clients."""
+"""The outcome shown for a passed drill with `how: plan`, which must not suggest that traffic moved."""
 NOT_RECORDED = KeptRequests(
     unmeasured=("the journal has no count of them, as with older vantages or controllers",)
 )
@@ -34,9 +36,10 @@ NOT_RECORDED = KeptRequests(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Promise:
-    """`objective`: `rto` of an application or `rpo` of a database. `measured_s`: None if unknown. `predicted_s`: of detection.
+    """An application's `rto` or a database's `rpo`, and the result.
 
-    `total_s`: their sum, which counts. `kept`: None without a promise or a measurement. `last`: of the last drill that had it.
+    `measured_s`: None if unknown. `predicted_s`: the predicted detection time. `total_s`: their sum, which is judged. `kept`:
+    whether the objective was met; None without an objective or measurement. `last`: the previous drill's result.
     """
 
     subject: str
@@ -53,7 +56,9 @@ class Promise:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Past:
-    """A drill, or a run with the `outcome` `incident`. `worst`: an unknown recovery, or else the one nearest to its promise."""
+    """A past drill, or a real run with the `outcome` `incident`. `worst`: an unknown recovery, or else the slowest relative to its
+    `rto`.
+    """
 
     id: str
     at: datetime
@@ -179,7 +184,7 @@ def sentence_of(record: DrillRecord) -> str:
 
 
 def promises_of(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[Promise, ...]:
-    """Of a drill or a real incident."""
+    """The objectives and results of a drill or a real incident."""
     times = (
         Promise(
             subject=one.application,
@@ -263,7 +268,7 @@ def incident_of(entries: Sequence[JournalEntry], run: str) -> IncidentMeasured |
 
 
 def judged(promises: Sequence[Promise]) -> str:
-    """One sentence about all of them. Unknown keeps no promise."""
+    """A one-sentence summary of the objectives. An unknown result does not count as met."""
     made = [one for one in promises if one.promised_s is not None]
     parts = [
         f"{word}: {some(names)}"

@@ -1,4 +1,4 @@
-"""Whose turn it is in a drill, and what takes part."""
+"""Chooses the failure domain that a drill exercises next, and the applications and databases that take part."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -13,7 +13,7 @@ from failover.model.text import some
 
 
 def next_domain(drill: Drill, history: DrillHistory) -> str:
-    """The one after the last that was played. One that was refused or missed keeps its turn."""
+    """The next domain in the rotation. A refused or missed drill does not advance the rotation."""
     played = (
         one.began.domain
         for one in reversed(history.of(drill.name))
@@ -38,7 +38,7 @@ def began_for(drill: Drill, domain: str, policy: Policy, at: datetime, head: int
 def taking_part(
     drill: Drill, domain: Domain, policy: Policy, databases: Mapping[DatabaseName, DatabaseState]
 ) -> tuple[tuple[ApplicationName, ...], tuple[str, ...]]:
-    """The applications and databases that its runs name, and sentences about those of the domain that stay."""
+    """The applications and databases that the drill moves, and messages about those that stay in the domain."""
     inside = {one.name for one in policy.fleet.clusters_in(domain)}
     asked = [one for one in policy.applications if not drill.applications or one.name in drill.applications]
     stays, held = [], set[ApplicationName]()

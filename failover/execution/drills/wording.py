@@ -1,4 +1,4 @@
-"""The words for a report's figures, the same in the terminal and on the page."""
+"""Formats a drill report's figures, for both the terminal and the HTML page."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -26,7 +26,7 @@ NOTABLE_MAX = 24
 
 
 def duration(seconds: float | None) -> str:
-    """`0.4 s`, `2 min 16 s`, `3 min`. It keeps tenths, so that a broken promise never reads as the promise itself."""
+    """Formats as `0.4 s`, `2 min 16 s` or `3 min`. Tenths are kept so that a narrowly missed objective is visible."""
     if seconds is None:
         return "unknown"
     minutes, tenths = divmod(round(seconds * 10), 600)

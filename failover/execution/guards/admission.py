@@ -43,7 +43,9 @@ def is_automatic(actor: str) -> bool:
 
 
 def is_drill(actor: str) -> bool:
-    """A drill was ordered, so it also moves applications in mode `recommend`. Its region never failed, so it need not be stable."""
+    """Whether the actor is a drill. A drill was requested, so it also moves applications in mode `recommend`. Its region never
+    failed, so failback needs no stable period.
+    """
     return actor.startswith(DRILL_PREFIX)
 
 
@@ -55,7 +57,7 @@ def check_run(plan: Plan, situation: GuardContext, *, actor: str) -> tuple[Refus
 
 
 def with_overridden(plan: Plan, situation: GuardContext, *, actor: str) -> Plan:
-    """The plan, which also names the rules for whole runs that would refuse it and that the person overrode."""
+    """The plan, annotated with the run-level guards that would have refused it but were overridden."""
     automatic = is_automatic(actor)
     found = _run_refusals(plan, situation, actor)
     return _naming(plan, {item.code for item in found if overridden(item, plan, automatic=automatic)})
@@ -119,7 +121,9 @@ def _always(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def blockers_of(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """An owed fence or suspension rests on its target's own answer, and on no vote: only a pause stops it."""
+    """The refusals that stop automation for this plan. Only a pause stops a pending fence or suspension, which depends on the
+    target's own response and not on votes.
+    """
     owed = plan.run_kind in (RunKind.FENCING, RunKind.SUSPENSION)
     return (one for one in automation_blockers(situation) if not owed or one.code == "paused")
 

@@ -1,5 +1,5 @@
-"""Limits how much is moved at once (I8): open losses of regions at the same time, in an hour and in a day, and pauses after
-failed runs.
+"""Limits how much is moved (I8): the number of regions evacuated at once, per hour and per day, and the backoff after failed runs.
+An "open loss" is an ongoing outage.
 """
 
 from collections.abc import Iterable, Iterator
@@ -72,7 +72,7 @@ def _at_once(plan: Plan, regions: set[str], away: set[str], situation: GuardCont
 
 
 def _rate(others: tuple[OpenLoss, ...], situation: GuardContext) -> Iterator[Refusal]:
-    """Limits the losses that automation handles in an hour and a day. A loss counts while it is open, from its first run on."""
+    """Limits the outages that automation handles per hour and day. Only ongoing outages count, each timed from its first run."""
     guards = situation.policy.guards
     moves = sorted((min(begun), loss.region) for loss in others if (begun := _automatic_moves(loss)))
     for seconds, limit, word in ((3600, guards.per_hour, "hour"), (86400, guards.per_day, "day")):
@@ -99,9 +99,10 @@ def _automatic_moves(loss: OpenLoss) -> list[datetime]:
 
 
 def overloaded(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Refusal]:
-    """Refuses to steer applications on while another region that they were moved away from is still lost.
+    """Refuses to steer an application a second time while the region that it first left is still down.
 
-    A region that loses only its data plane after it received clients is overloaded: its clients would overload the next one.
+    A region that loses only its data plane after receiving traffic is treated as overloaded: that traffic would overload the
+    next region too.
     """
     if plan.run_kind is not RunKind.STEERING:
         return {}

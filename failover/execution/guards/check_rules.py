@@ -114,7 +114,7 @@ def failing_check(application: ApplicationName, causes: Mapping[ClusterName, str
 
 
 def ways_on(run: Run, step: Step) -> str:
-    """The sentences that follow the cause once the run has given up: where the clients are, and what a person may type."""
+    """The advice after a run gives up on a check: whether traffic moved, and the commands to continue or roll back."""
     plan, name = run.plan, step.application
     changed = any(
         isinstance(one, ChangeRecordsStep) and one.application == name and touched(run.steps[one.id])

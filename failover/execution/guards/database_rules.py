@@ -1,4 +1,6 @@
-"""Guards for one change of a database's role: one writer at a time, no loss that nobody accepted, nothing erased by automation."""
+"""Guards for a database role change: one writer at a time, no data loss that nobody accepted, and no data erased by automation. A
+"deposed" member is a replaced primary, and a "copy" is a standby database.
+"""
 
 from collections.abc import Iterator
 
@@ -17,7 +19,7 @@ from failover.model.replication import DatabaseState, MemberRole
 def database_refusals(
     change: DatabaseChange, step: DatabaseStep, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
-    """The members were asked just before."""
+    """All refusals of a role change. Assumes that the database members were just polled."""
     database = next((one for one in situation.policy.databases if one.name == change.database), None)
     state = situation.databases.get(change.database)
     if (
