@@ -16,7 +16,7 @@ from threading import Event
 
 OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 MEMORY_BYTES_MAX = 4 * 1024**3
-"""Helm builds its whole output in memory first. A template that never ends must not take the controller's."""
+"""Helm builds its whole output in memory, so an endless template could otherwise exhaust the controller's memory."""
 _POLL_S = 0.05
 
 
@@ -31,7 +31,7 @@ class ExitCause(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ran:
-    """`output`: empty unless it exited. `complaint`: its stderr."""
+    """The result of a program. `output` is its stdout, empty unless it exited by itself. `complaint` is its stderr."""
 
     ending: ExitCause
     code: int
@@ -76,7 +76,7 @@ def run(
 
 
 def _limit(pid: int, timeout_s: float) -> None:
-    """The limit on processor time also ends a program that has outlived us. Only Linux has `prlimit`."""
+    """Limits memory and CPU time with `prlimit` (Linux only). The CPU limit also ends a program that outlives this process."""
     seconds = math.ceil(timeout_s) * (os.cpu_count() or 1) + 1
     for kind, most in ((resource.RLIMIT_DATA, MEMORY_BYTES_MAX), (resource.RLIMIT_CPU, seconds)):
         with suppress(AttributeError, OSError, OverflowError, ValueError):

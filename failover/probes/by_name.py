@@ -1,6 +1,7 @@
-"""Asks for applications by name, as a client does: keeps each answer for its TTL, and takes its addresses in turn.
+"""Picks the address for a "request by name": a request that reaches an application through its DNS name, as a client does.
 
-It does no I/O. A prober brings the resolver's answers, and sends the request.
+Caches each DNS answer for its TTL and rotates through its addresses. Does no I/O: a prober resolves names and sends the
+request.
 """
 
 from collections import Counter
@@ -18,7 +19,7 @@ from failover.probes.classify import DETAIL_MAX
 RETRY_S = 10.0
 """A cluster's host name without an address is looked up again after so long."""
 ADDRESSES_KEPT = 64
-"""Of one host name. A cloud's load balancer answers with a changing part of its addresses."""
+"""The most addresses remembered per host name. A cloud load balancer resolves to a changing subset of its addresses."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,7 +45,7 @@ class _Cached:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Aim:
-    """`request`: to one address. Its subject has the cluster of that address, or ""."""
+    """The next request, directed at one address. The subject of `request` names the cluster with that address, or ""."""
 
     request: ProbeDefinition
     leads_to: tuple[ClusterName, ...]
@@ -71,7 +72,7 @@ class NameClient:
         self._turns: Counter[tuple[str, str, str]] = Counter()
 
     def lookups(self, definition: ProbeDefinition, now_mono: float) -> Iterator[list[str]]:
-        """Two rounds: the name itself, and then the clusters' host names if an address is still no cluster's."""
+        """Yields two rounds of hosts to resolve: the DNS name, then the clusters' host names if an address matches no cluster yet."""
         asked = by_name_of(definition)
 
         def expired(*hosts: str) -> list[str]:
@@ -129,7 +130,7 @@ def by_name_of(definition: ProbeDefinition) -> ByName:
 
 
 def _without_address(host: str, cached: _Cached) -> ProbeResult:
-    """A name that never resolved here may be private, so it says nothing about clients."""
+    """Returns the result for a DNS name without addresses. A name that never resolved here may be private, so it is not a failure."""
     if cached.resolution.silence:
         outcome, detail = (
             Outcome.LOCAL,

@@ -35,12 +35,13 @@ ROUNDS_KEPT = ROUNDS_BY_NAME + ADDRESSES_TRIED
 ROUNDS_INFERRED = 8
 """Lookups, and for two addresses a TLS handshake, a plain connection and the request."""
 FIRST_CHECKS_PER_S = 50.0
-"""New checks begin at once, at this rate, so that an application is not unverified for long."""
+"""New checks start immediately, at this rate, so that an application is soon verified."""
 OUTAGE_INTERVALS, SOONEST_SHARE = 12, 0.2
-"""For 12 intervals after a request by name has failed, the next one is also sent as soon as the DNS answer expires, but
-at least a fifth of an interval after the last. Busy clients recover at that moment, so the measured time of an outage is theirs."""
+"""For 12 intervals after a failed request through DNS, the next request is sent as soon as the DNS answer expires, but at least a
+fifth of an interval after the last. Busy clients recover at that moment, so the measured outage matches theirs.
+"""
 MAY_BE_NORMAL = (Answer.NOT_FOUND, Answer.WRONG_CERTIFICATE)
-"""An application may answer an inferred check so for good, which is no outage."""
+"""Answers that a healthy application may always give to an inferred check, so they do not indicate an outage."""
 
 OnObservation = Callable[[Observation, float], None]
 """Receives an observation (with ages 0) and the monotonic second at which its probe ended."""
@@ -78,9 +79,7 @@ class LagMeter:
         return max((lag for ended, lag in self._lags if ended >= since_mono), default=0.0)
 
     def excuses(self, started_mono: float, timeout_s: float) -> bool:
-        """True if the lag since `started_mono` was above 250 ms or 10 % of the timeout, whichever is more: the failure
-        is ours.
-        """
+        """Whether event loop lag explains a failure: since `started_mono`, the lag exceeded both 250 ms and 10 % of the timeout."""
         return self.worst(started_mono) > max(LAG_FLOOR_S, LAG_SHARE * timeout_s)
 
 
@@ -114,7 +113,7 @@ class ProbeRunner:
         self._clock = clock
         self._random = source_of_random
         self._dice_of_checks = random.Random(f"{vantage}/{boot_id}")  # noqa: S311 - jitter, not secrecy
-        """Of their own, so that checks do not shift the probes of a seeded simulation."""
+        """A separate random generator for checks, so that they do not shift the probes of a seeded simulation."""
         self._sink = sink
         self._jitter = jitter
         self._sequence = 0
@@ -143,9 +142,10 @@ class ProbeRunner:
             self._series[definition.key] = (definition, start_task(run, self._report, restart=True))
 
     def keep(self, order: KeptOrder | None) -> None:
-        """Keep exactly the connections of this order, after `update` has brought their requests by name.
+        """Holds open exactly the drill connections that `order` lists. Call `update` first to define their requests.
 
-        A connection outlives a change of its request's definition: a new one would miss the drill's move.
+        A connection stays open when its request definition changes, because a new connection would miss the drill's traffic
+        move.
         """
         if order == self._order or not isinstance(dialer := self._prober, Dialer):
             return
@@ -208,7 +208,7 @@ class ProbeRunner:
     async def _run_kept(
         self, dialer: Dialer, definition: ProbeDefinition, target: KeptTarget, order: str
     ) -> None:
-        """The first request goes at once, because the drill waits for it."""
+        """Sends requests on a drill's keep-alive connection. The first is sent immediately, because the drill waits for it."""
         client, digest = KeptClient(dialer, definition, target, order), definition.definition_hash
         about = replace(definition, subject=Subject(cluster=target.cluster, application=target.application))
         try:
@@ -266,7 +266,7 @@ class ProbeRunner:
 
 
 async def _bounded(probe: Callable[[], Awaitable[ProbeResult]], limit_s: float) -> ProbeResult:
-    """Supervises a probe: if the prober breaks or misses its time limit, that is our fault, and the series goes on."""
+    """Runs a probe with a time limit. A crashed or stuck prober gives the outcome `local`, and the series continues."""
     try:
         async with asyncio.timeout(limit_s + STUCK_MARGIN_S):
             return await probe()

@@ -1,4 +1,7 @@
-"""Builds the requests that check applications: at each cluster, and through public DNS. They hold no secrets."""
+"""Builds the requests that check applications, both directly at each cluster and through public DNS ("by name").
+
+An "inferred" check is derived from the cluster's probe, for an application without a `probe`. The requests hold no secrets.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -59,7 +62,9 @@ class CheckBuilder:
                 yield _at(request, cluster, targets)
 
     def _checks(self, application: Application, duty: CheckScope) -> Iterator[ProbeDefinition]:
-        """An application's own probe is sent anyway. An empty standby cluster only shows its certificate."""
+        """Yields inferred checks for serving clusters, unless the application has a probe. Standby clusters get certificate
+        checks.
+        """
         for cluster in (one for one in application.clusters if one in self.policy.fleet.region_of):
             if cluster not in duty.serving:
                 yield from self._certificate_checks(application, cluster) if duty.serving else ()
@@ -86,9 +91,10 @@ class CheckBuilder:
         return (*entry.ipv4, *entry.ipv6) or tuple(filter(None, [entry.hostname]))
 
     def _requests(self, application: Application, duty: CheckScope | None) -> Iterator[ProbeDefinition]:
-        """Clients send every cluster the same request. Without a probe of the application, the name's first cluster decides.
+        """Yields one request through DNS per DNS name, because clients send every cluster the same request.
 
-        Drills and `rto` measure times, so they get a request at every probe interval.
+        Uses the application's probe, or else that of the name's first cluster. Drills and `rto` measure times, so they get a
+        request at every probe interval.
         """
         fleet, measured = self.policy.fleet, self.policy.measures_clients
         own = application.data_probe
@@ -114,9 +120,10 @@ class CheckBuilder:
             )
 
     def _inferred(self, application: Application, name: str, probe: DataProbe) -> ProbeDefinition | None:
-        """None where the probe does not tell on which port HTTP is spoken.
+        """Derives an inferred check from a probe. Returns None if the probe does not reveal an HTTP port.
 
-        `join` probes port 80 where it cannot verify the ingress's own certificate, while clients use HTTPS there.
+        Port 80 also implies trying HTTPS: `join` probes port 80 when it cannot verify the ingress's certificate, although
+        clients use HTTPS.
         """
         kind: ProbeKind | None = probe.probe
         if kind is ProbeKind.TCP:
@@ -161,7 +168,7 @@ def _at(request: ProbeDefinition, cluster: ClusterName, targets: tuple[str, ...]
 
 
 def _stretched(definitions: list[ProbeDefinition], factor: float) -> tuple[ProbeDefinition, ...]:
-    """Only whole factors are used, so that one more application does not restart every series."""
+    """Multiplies check intervals by `factor`, rounded up so that adding one application does not restart every series."""
     whole = -int(-factor // 1)
     return tuple(
         replace(one, interval_s=one.interval_s * whole) if whole > 1 and one.quickest_s else one

@@ -1,4 +1,4 @@
-"""Classifies the errors and HTTP statuses of probes, and tells the target's failures from our own (`local`)."""
+"""Classifies probe errors and HTTP statuses, and separates failures of the target from faults of the prober (`local`)."""
 
 import asyncio
 import errno
@@ -113,10 +113,10 @@ def _outcome_of_os_error(error: OSError) -> Outcome:
 
 
 def outcome_of_readyz(status: int, body: bytes) -> ProbeResult:
-    """What the answer to a `/readyz` without credentials tells about an API server.
+    """Classifies an API server's response to an anonymous `/readyz` request: 200 with the body `ok` is ready, and 5xx is not.
 
-    Kubernetes documents 200 for ready, with the body `ok`, and a 5xx for not ready. Everything else tells nothing of it: 401 and 403
-    come before the readiness is looked at, a redirect or a page comes from something else on the way.
+    Any other response is inconclusive. 401 and 403 are sent before readiness is checked, and a redirect or web page comes from
+    an intermediary.
     """
     if status == 200 and body.strip() == b"ok":
         return ProbeResult(outcome=Outcome.OK)

@@ -1,7 +1,7 @@
 """Turns a cluster's inventory into outcomes for nodes and workloads (signal W).
 
-They inform people and never make a verdict: only D and C do. Reading an inventory takes credentials, so only the
-controller does.
+These outcomes are informational: verdicts use only data-plane (D) and control-plane (C) probes. Only the controller reads
+inventories, because that needs credentials.
 """
 
 from collections.abc import Sequence
@@ -24,9 +24,10 @@ def nodes_result(seen: ClusterInventory) -> ProbeResult:
 
 
 def workloads_result(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> ProbeResult:
-    """`ok` if all wanted replicas of these workloads are ready.
+    """Returns `ok` if all desired replicas of these workloads are ready.
 
-    A missing object wants none. It is named: without manifests, the cluster cannot receive its replicas.
+    A missing workload counts as 0 desired replicas. The detail names it, because without manifests the cluster cannot receive
+    its replicas.
     """
     states = [(ref, seen.workload(ref)) for ref in refs]
     absent = [str(ref) for ref, state in states if state is None or not state.exists]

@@ -39,11 +39,11 @@ def build_definitions(
     read_ca: Callable[[str], str],
     targets: Mapping[Subject, tuple[str, ...]] | None = None,
 ) -> tuple[ProbeDefinition, ...]:
-    """Every probe of the fleet: D and C of each cluster, and D of each application with a probe of its own.
+    """Returns each cluster's data-plane and control-plane probes, and the applications' own data-plane probes.
 
-    `read_ca(path)` returns the PEM text of a CA bundle ("" for ""). A cluster whose API server is unknown gets no C
-    probe: its control plane is then unknown, and never down. `targets`: where an application's probe asks if `steer` names
-    its members; it is not sent while that is unknown.
+    `read_ca(path)` returns the PEM text of a CA bundle ("" for ""). A cluster with an unknown API server gets no control-plane
+    probe, so its control plane is unknown, never down. `targets`: the addresses for an application's probe if `steer` names its
+    routing records. That probe is omitted until they are known.
     """
     found: list[ProbeDefinition] = []
     for entry in policy.fleet.clusters:
@@ -130,7 +130,7 @@ def _data_probe(
 def _at(
     definition: ProbeDefinition, application: Application, targets: tuple[str, ...]
 ) -> ProbeDefinition | None:
-    """The probe of an application at its own load balancer, which knows it by its name."""
+    """Points an application's probe at the application's own load balancer, with its DNS name as the default host."""
     probe, name = application.data_probe, next(one.name for one in application.dns if one.identifiers)
     if not targets or probe is None:
         return None

@@ -1,4 +1,4 @@
-"""The HTTP request of a probe, on a new connection or on one that is kept."""
+"""Sends a probe's HTTP request, on a new connection or on a drill's keep-alive ("kept") connection."""
 
 import asyncio
 import ssl
@@ -39,7 +39,7 @@ def new_session(connector: aiohttp.TCPConnector, *traces: aiohttp.TraceConfig) -
 def get(
     session: aiohttp.ClientSession, definition: ProbeDefinition, tls: ssl.SSLContext | None = None
 ) -> AbstractAsyncContextManager[aiohttp.ClientResponse]:
-    """`tls`: in place of the context that trusts the definition's CA bundle."""
+    """Sends the probe's GET. `tls` replaces the default context, which trusts the definition's CA bundle."""
     secure = definition.probe is not ProbeKind.HTTP
     host = f"[{definition.address}]" if ":" in definition.address else definition.address
     # An uncompressed body can be searched as it arrives, and cannot be a decompression bomb.
@@ -56,7 +56,7 @@ def get(
 
 
 async def read_bounded(response: aiohttp.ClientResponse, bytes_max: int = BODY_MAX) -> bytes:
-    """Closes the connection if the body reaches the limit."""
+    """Reads at most `bytes_max` of the body, and closes the connection if the body reaches that limit."""
     chunks = bytearray()
     async for chunk in response.content.iter_chunked(8192):
         chunks += chunk

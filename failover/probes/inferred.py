@@ -1,7 +1,7 @@
-"""Sends an inferred check: one GET of `/` with the application's DNS name as host and for TLS.
+"""Sends an inferred check, for an application without a `probe`: one GET of `/` with its DNS name as Host header and SNI.
 
-A probe passes or fails. This check only reports the answer and the certificate, and the controller judges them
-(`health/checks`). It opens the connection itself, because a standby cluster gets the TLS handshake and no request.
+The check only reports the response and certificate, which the controller judges (`health/checks`). This module opens
+connections itself, because a standby cluster gets only a TLS handshake and no request.
 """
 
 import asyncio

@@ -1,6 +1,7 @@
-"""A client with keep-alive, for drills: it stays on its connection to the drilled cluster until that connection ends.
+"""A keep-alive ("kept") HTTP client that shows how a drill affects clients with open connections.
 
-Only then does it resolve the DNS name again, and it goes on wherever the name leads. It never repeats a request that was sent.
+The client stays connected to the drilled cluster until the connection ends. Only then does it resolve the DNS name again and
+connect to the new address. A request that was sent is never retried.
 """
 
 from dataclasses import dataclass, replace
@@ -15,12 +16,12 @@ from failover.probes.by_name import Aim, NameClient, Resolution
 from failover.probes.classify import DETAIL_MAX
 
 ADDRESSES_TRIED = 4
-"""Of the drilled cluster, in one attempt to open a connection."""
+"""The most addresses of the drilled cluster to try in one attempt to connect."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reply:
-    """`status`: of HTTP; None if no answer came."""
+    """The result of one request. `status` is the HTTP status, or None without a response."""
 
     result: ProbeResult
     status: int | None = None
@@ -45,14 +46,14 @@ class Dialer(Protocol):
         ...
 
     async def resolve(self, host: str, definition: ProbeDefinition) -> Resolution:
-        """Asks the resolvers of a request by name."""
+        """Resolves `host` with the resolvers that `definition` names."""
         ...
 
     def connection(self, request: ProbeDefinition) -> ClientConnection: ...
 
 
 class KeptClient:
-    """`definition`: the request by name that it sends. `count`: its totals so far."""
+    """One keep-alive client. `definition` is the request that it sends, and `count` its successes and failures so far."""
 
     def __init__(self, dialer: Dialer, definition: ProbeDefinition, target: KeptTarget, order: str) -> None:
         self._dialer, self._definition, self._target = dialer, definition, target
@@ -138,7 +139,7 @@ class KeptClient:
         return found, "the vantage finds no address of the cluster"
 
     def _judged(self, reply: Reply) -> ProbeResult:
-        """An application's probe may accept 404. But an ingress also answers 404 once the application's pods are gone."""
+        """Classifies a reply. A 404 never counts as success, because an ingress also answers 404 once the pods are gone."""
         result = reply.result
         if result.outcome.is_success and reply.status == HTTPStatus.NOT_FOUND:
             if not self._served:

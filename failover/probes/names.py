@@ -45,7 +45,7 @@ class NameCache:
         self._earlier: dict[str, Resolved] = {}
 
     async def resolve(self, name: str, within_s: float) -> Resolved:
-        """The present answer; while the resolver is slow, a recent one."""
+        """Returns the host name's current addresses, or a recent answer if the resolver is slow."""
         lookup = self._latest.get(name)
         if lookup is None or lookup.done():
             if lookup is not None:

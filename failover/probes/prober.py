@@ -54,9 +54,7 @@ class ProberSet:
         self._allow_cidrs = cidrs
 
     async def probe(self, definition: ProbeDefinition) -> ProbeResult:
-        """One probe within its timeout, of all addresses at the same time. Never raises for anything that the target
-        does.
-        """
+        """Probes all addresses concurrently within the timeout. Never raises for anything that the target does."""
         if definition.by_name is not None:
             return await self._ask_by_name(definition)
         if definition.probe is not ProbeKind.READYZ and not is_address(definition.address):
@@ -85,7 +83,7 @@ class ProberSet:
         )
 
     async def _probe_name(self, definition: ProbeDefinition) -> ProbeResult:
-        """A name that does not resolve tells nothing about the cluster (I5)."""
+        """Resolves a host name and probes its addresses. A failed lookup says nothing about the cluster (I5)."""
         answer = await self._names.resolve(definition.address, definition.timeout_s)
         if not answer.addresses:
             detail = one_line(f"{definition.address} does not resolve here: {answer.error}", DETAIL_MAX)
@@ -103,7 +101,7 @@ class ProberSet:
         return merge([item.address for item in each], results)
 
     async def _check_first_that_answers(self, each: Sequence[ProbeDefinition]) -> ProbeResult:
-        """The application gets one request, however many addresses its cluster has. A client, too, tries the next one."""
+        """Tries addresses in order until one answers, as a client does, so the application receives only one request."""
         results = []
         for one in each[:CHECKED_ADDRESSES]:
             results.append(result := await self._probe_address(one))

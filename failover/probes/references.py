@@ -1,4 +1,4 @@
-"""A vantage's check of itself: it asks reference addresses elsewhere, and abstains if fewer than two answer."""
+"""Lets a vantage test its own network by probing reference addresses. The vantage does not vote if fewer than two answer."""
 
 import asyncio
 from collections.abc import Sequence
@@ -57,7 +57,7 @@ class SelfCheck:
 
 
 def _named(name: str, result: ProbeResult | BaseException) -> str:
-    """A silent reference; with the reason where the fault is ours, as for one that may not be asked."""
+    """Returns the name of a failed reference, plus the reason if the fault is local, such as a forbidden address."""
     if isinstance(result, BaseException) or result.outcome is not Outcome.LOCAL:
         return name
     return f"{name}, which was not asked: {result.detail}"

@@ -13,7 +13,7 @@ from failover.model.zones import ZoneServer
 from failover.probes.by_name import Resolution
 
 QUESTIONS_MAX = 8
-"""For one chain of CNAMEs, at a server that does not follow them itself."""
+"""The most queries for one CNAME chain, at a server that does not follow CNAMEs itself."""
 
 
 async def resolve(host: str, resolvers: Sequence[ZoneServer], timeout_s: float) -> Resolution:

@@ -32,7 +32,10 @@ def _program(name: str) -> str | None:
 
 
 def _helm_words(order: RenderOrder) -> list[str]:
-    """Without a cluster Helm knows some API versions only; charts also ask for kinds, such as `policy/v1/PodDisruptionBudget`."""
+    """Returns Helm's arguments. They list the built-in kinds, which charts test for (`policy/v1/PodDisruptionBudget`).
+
+    Without a cluster, Helm itself knows only some API versions.
+    """
     served = {
         text for name, kind in KINDS.items() for text in (kind.api_version, f"{kind.api_version}/{name}")
     }

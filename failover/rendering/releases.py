@@ -21,18 +21,18 @@ def rendered(values: Mapping[str, Any]) -> str:
 
 
 def upgrade(kubeconfig: str, context: str, values: Mapping[str, Any]) -> None:
-    """It does not wait for pods. Raises LocalFault."""
+    """Installs or upgrades the chart without waiting for pods. Raises LocalFault."""
     words = ("upgrade", RELEASE, str(CHART), "--install", "--reset-values", "--values=-")
     _helm(*words, f"--kube-context={context}", kubeconfig=kubeconfig, values=values)
 
 
 def uninstall(kubeconfig: str, context: str) -> None:
-    """Raises LocalFault."""
+    """Uninstalls the chart. Raises LocalFault."""
     _helm("uninstall", RELEASE, f"--kube-context={context}", kubeconfig=kubeconfig)
 
 
 def _helm(*words: str, kubeconfig: str = os.devnull, values: Mapping[str, Any] | None = None) -> str:
-    """Helm has a session of its own, and ends its work after Ctrl-C: a release that it leaves half-way refuses the next change."""
+    """Runs Helm in its own session, so it finishes after Ctrl-C. An interrupted release would block the next change."""
     if (helm := shutil.which("helm")) is None:
         raise LocalFault("there is no `helm` on the PATH: install Helm 3 or newer")
     kept = {key: text for key, text in os.environ.items() if not key.startswith(("HELM_KUBE", "FAILOVER_"))}
