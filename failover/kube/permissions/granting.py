@@ -1,4 +1,6 @@
-"""Grants failover its rights in a cluster and takes unneeded ones away, with the credentials of the cluster's owner."""
+"""Grants failover its permissions (`rights`) in a cluster and revokes unneeded ones, using the credentials of the cluster's owner.
+See `spare_roles` for spare roles.
+"""
 
 import asyncio
 import json
@@ -33,10 +35,10 @@ class Granted:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MissingGrant:
-    """Rights that a cluster does not grant yet, and the `documents` that add them.
+    """Permissions that a cluster does not grant yet, and the `documents` that add them.
 
-    `namespaces`: have to be created first. `missing`: do not exist, and no manifest creates them.
-    `unrestorable`: the manifests create them, and they get no spare role.
+    The other fields list namespaces. `namespaces`: must be created first. `missing`: do not exist, and no manifest creates
+    them. `unrestorable`: created by manifests, but without a spare role.
     """
 
     rights: tuple[Right, ...]
@@ -57,7 +59,7 @@ def creators_of(applications: Iterable[Manifests]) -> dict[str, str]:
 
 
 async def grant(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> Granted:
-    """Make failover's rights exactly these. It adds before it takes away. Raises MissingRight, TargetError."""
+    """Sets failover's permissions to exactly these, adding before revoking. Raises MissingRight, TargetError."""
     before = await _changing_roles(cluster)
     missing: dict[str, None] = {}
     for item in documents:
@@ -80,7 +82,7 @@ async def grant(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> Grant
 
 
 async def _changing_roles(cluster: OwnedCluster) -> list[RbacObject]:
-    """Our roles that come and go with applications, as far as the owner may read them."""
+    """failover's roles that depend on the applications, as far as the owner may read them."""
     selector = ",".join([*(f"{key}%3D{value}" for key, value in LABELS.items()), f"!{APPLICATION_LABEL}"])
     found = []
     for kind, name in (("Role", NAMESPACE_ROLE), ("ClusterRole", OBJECTS_ROLE)):
@@ -110,7 +112,9 @@ async def _is_absent(cluster: OwnedCluster, namespace: str) -> bool:
 async def _absent_namespaces(
     cluster: OwnedCluster, documents: Iterable[RbacObject], creators: Mapping[str, str]
 ) -> tuple[tuple[RbacObject, ...], tuple[str, ...]]:
-    """Of the namespaces in which these roles lie and which do not exist: the ones to create, and the names of the others."""
+    """Finds the absent namespaces of these Roles. Returns Namespace objects for those that manifests create, and the names of the
+    rest.
+    """
     create, missing = [], []
     for name in dict.fromkeys(item["metadata"]["namespace"] for item in documents if item["kind"] == "Role"):
         if not await _is_absent(cluster, name):
@@ -124,7 +128,9 @@ async def _absent_namespaces(
 
 
 async def _create_namespace(cluster: OwnedCluster, item: RbacObject) -> None:
-    """Create it, once an earlier one of its name is gone. One that somebody else has just created stays theirs."""
+    """Creates a namespace, after waiting for a terminating one of the same name. Leaves a namespace alone that somebody else has
+    just created.
+    """
     name = item["metadata"]["name"]
     for _ in range(int(GONE_WITHIN_S / 0.5)):
         with suppress(Conflict):
@@ -144,7 +150,7 @@ async def _create_namespace(cluster: OwnedCluster, item: RbacObject) -> None:
 
 
 async def controller_subject(cluster: OwnedCluster) -> RbacObject:
-    """The user or account that holds failover's rights there."""
+    """The user or ServiceAccount that holds failover's permissions in the cluster."""
     found = await cluster.read(f"{RBAC}/clusterrolebindings/failover") or {}
     account = {"kind": "ServiceAccount", "name": ACCOUNT, "namespace": FENCE_NAMESPACE}
     return dict(next(iter(found.get("subjects") or ()), account))
@@ -153,7 +159,7 @@ async def controller_subject(cluster: OwnedCluster) -> RbacObject:
 async def restorable_namespaces(
     cluster: OwnedCluster, used: Iterable[str], shipped: Collection[str]
 ) -> set[str]:
-    """The namespaces that get a spare role, or have one already. None does without the admission policy that confines it."""
+    """The namespaces that get or already have a spare role. Empty if the admission policy that confines spare roles is missing."""
     if not all([await cluster.read(path) for path in spare_roles.POLICY_PATHS]):
         return set()
     return {name for name in used if name in shipped or await cluster.read(spare_roles.role_path(name))}
@@ -183,7 +189,7 @@ def _new_rules(role: RbacObject, beyond: RbacObject) -> list[RbacObject]:
 async def plan_addition(
     cluster: OwnedCluster, documents: Sequence[RbacObject], creators: Mapping[str, str]
 ) -> MissingGrant:
-    """The addition after which the cluster grants these roles, and all that it grants now. Changes nothing.
+    """Plans what must be added to grant these roles while keeping all current permissions. Changes nothing.
 
     `documents`: roles and their bindings. A spare role has no binding.
     """
@@ -218,7 +224,7 @@ async def plan_addition(
 
 
 async def lacking_to_add(cluster: OwnedCluster, addition: MissingGrant) -> list[Right]:
-    """The rights that the owner lacks for making an addition."""
+    """The permissions that the owner lacks to apply the addition."""
     objects = [_as_manifest(item) for item in addition.documents]
     found = await lacking_to_apply(cluster.transport, [*map(_as_manifest, addition.namespaces), *objects])
     return [right for right in found if right[2] != "namespaces" or right[0] != "patch"]
@@ -233,7 +239,7 @@ async def add(cluster: OwnedCluster, addition: MissingGrant) -> None:
 
 
 async def with_live_bodies(cluster: OwnedCluster, manifests: Manifests) -> Manifests:
-    """The objects, with the contents of roles and bindings as the cluster has them where no file or deploy tells them any more."""
+    """Fills in the bodies of roles and bindings from the cluster, where no file or earlier deploy provides them."""
     found = []
     for item in manifests.objects:
         ref = item.ref
@@ -250,7 +256,7 @@ async def with_live_bodies(cluster: OwnedCluster, manifests: Manifests) -> Manif
 
 
 def _not_covered(documents: Iterable[RbacObject], by: Iterable[RbacObject]) -> tuple[Right, ...]:
-    """The rights of some roles that other roles do not give."""
+    """The permissions that the roles in `documents` grant and the roles in `by` do not."""
     rules: dict[str, list[Any]] = {}
     for item in by:
         if item["kind"] in ROLES:
@@ -284,7 +290,7 @@ def _binding_path(role: RbacObject) -> str:
 
 
 def _path(item: Mapping[str, Any]) -> str:
-    """Of a role or a binding."""
+    """The API path of a role or binding."""
     metadata = item["metadata"]
     inside = f"/namespaces/{metadata['namespace']}" if metadata.get("namespace") else ""
     return f"{RBAC}{inside}/{item['kind'].lower()}s/{quote(metadata['name'], safe='')}"

@@ -1,5 +1,5 @@
-"""Builds the RBAC manifest for `failover rbac`: the least rights that the policies need, and optionally the admission
-fence.
+"""Builds the manifest for `failover rbac`: the minimal permissions that the policies need, and optionally the fence's admission
+policies.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -47,10 +47,11 @@ def manifest(
     list_all: bool = False,
     plurals: Plurals | None = None,
 ) -> str:
-    """YAML documents for `kubectl apply`. `user`: bind this user instead of the service account failover/failover.
+    """YAML documents for `kubectl apply`.
 
-    `cluster`: only what the workloads need that may run there; else what all of them need. `manifests`: objects that
-    failover creates, changes and deletes. `list_all`: it may see that one of its namespaces is empty, and delete it.
+    `user`: bind this user instead of the service account failover/failover. `cluster`: cover only the workloads that may run
+    there, instead of all. `manifests`: objects that failover creates, changes and deletes. `list_all`: allow listing every
+    kind, so that failover can check that a namespace is empty before deleting it.
     """
     refs = [
         ref
@@ -125,11 +126,11 @@ def roles_for(
     *,
     restorable: Collection[str] = (),
 ) -> list[dict[str, Any]]:
-    """The roles and bindings for scaling these workloads, and for keeping the objects of these applications. `named`: further rights.
+    """The roles and bindings needed to scale these workloads and manage these applications' objects. `named`: further permissions.
 
-    Permissions lie in a Role in the namespace of their objects. `restorable`: namespaces whose Role also gets a spare role.
-    The kinds in a namespace that the manifests create can be read everywhere, except Secrets and ConfigMaps, so that the
-    inventory stays readable after that namespace was deleted.
+    Each namespace gets a Role for its objects. `restorable`: namespaces that also get a spare role. Kinds used in a namespace
+    that the manifests create are readable cluster-wide, except Secrets and ConfigMaps, so the inventory stays readable if that
+    namespace is deleted.
     """
     objects = [item for each in applications for item in each]
     refs = sorted({*workloads, *(ref for item in objects if (ref := item.ref.workload) is not None)}, key=str)
@@ -250,9 +251,10 @@ def _named_rules(rights: Iterable[Right]) -> list[dict[str, Any]]:
 
 
 def _fence_rights(subject: dict[str, Any]) -> list[dict[str, Any]]:
-    """The fence ConfigMap and the right to change it; the account's right to renew its token. The ConfigMap is created here because RBAC cannot limit `create` by name.
+    """The fence ConfigMap, and the permissions to change it and to renew the account's token.
 
-    It holds no epoch: applying the manifest again must not lower a fence that was raised since.
+    The ConfigMap is created here because RBAC cannot limit `create` by name. It holds no epoch, so applying the manifest again
+    never lowers the fence.
     """
     rules = [OF_THE_FENCE.rule().document()]
     if subject["kind"] == "ServiceAccount":
@@ -263,16 +265,17 @@ def _fence_rights(subject: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def fence_policy() -> list[dict[str, Any]]:
-    """Two admission policies and their bindings. They refuse our own writes with an older epoch, and no other writes.
+    """Two admission policies with bindings, which reject failover's writes with an older epoch. Other writers are unaffected.
 
-    A write of ours without an epoch is refused whatever the ConfigMap says: `validate --live` proves by it that the
-    policy is in force.
+    A write by failover without an epoch is always rejected. `validate --live` uses this to test that the policy is active.
     """
     return [*_scaling_fence(), *_objects_fence()]
 
 
 def _scaling_fence() -> list[dict[str, Any]]:
-    """Judges changes of replicas, restarts, schedules, and the roles and fences of databases. Their field manager names the epoch."""
+    """The admission policy for scaling, restarts, schedules, and database roles and fences. The epoch is in the field manager's
+    name.
+    """
     ours = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
     number = "request.options.fieldManager.matches('^failover-e[0-9]+$')"
     scales = _resources("*", "*", ["UPDATE"], ["*/scale"])
@@ -292,7 +295,7 @@ def _scaling_fence() -> list[dict[str, Any]]:
 
 
 def _objects_fence() -> list[dict[str, Any]]:
-    """Judges objects that are applied. An annotation names the epoch; only a dry run may leave it out."""
+    """The admission policy for applied objects. The epoch is in an annotation, which only a dry run may omit."""
     annotated = f"has(object.metadata.annotations) && '{EPOCH_ANNOTATION}' in object.metadata.annotations"
     labelled = {"matchExpressions": [{"key": APPLICATION_LABEL, "operator": "Exists"}]}
     return _policy(
@@ -334,11 +337,12 @@ def _policy(
     passes: str = "false",
     variables: Sequence[dict[str, str]] = (),
 ) -> list[dict[str, Any]]:
-    """An admission policy and its binding, from expressions in CEL.
+    """An admission policy and its binding, from CEL expressions.
 
-    `ours`: the write is ours. `number`: it names an epoch. `epoch`: that number as text. `passes`: it need not.
+    `ours`: the write comes from failover. `number`: the write has an epoch. `epoch`: that epoch as text. `passes`: the write
+    needs no epoch.
 
-    `parameterNotFoundAction: Allow`: with Deny, everybody's matching writes would be refused once the ConfigMap is gone.
+    Uses `parameterNotFoundAction: Allow`: Deny would reject everybody's matching writes if the ConfigMap were deleted.
     """
     never = f"!({number}) || {passes} || !has(params.data) || !('epoch' in params.data)"
     spec = {

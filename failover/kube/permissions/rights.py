@@ -1,4 +1,4 @@
-"""`validate --live` for clusters: checks every right that a failover needs, by access reviews and dry runs."""
+"""`validate --live` for clusters: uses access reviews and dry runs to check every permission (`right`) that a failover needs."""
 
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
@@ -30,14 +30,14 @@ FENCE_READ_WITHIN_S = 5
 
 
 class FenceProof(StrEnum):
-    """What dry runs say of the admission policy."""
+    """The state of the fence's admission policy, as tested by dry runs."""
 
     HOLDS = "holds"
-    """It refuses an older epoch than the fence's."""
+    """The policy rejects epochs older than the fence's."""
     MISSING = "missing"
-    """It judges no change."""
+    """The policy checks no changes."""
     OUTDATED = "outdated"
-    """It judges changes by an older epoch than the fence's: the API server no longer follows the ConfigMap."""
+    """The policy compares against an outdated epoch, because the API server no longer watches the ConfigMap."""
 
 
 async def check_rights(
@@ -49,7 +49,7 @@ async def check_rights(
     *,
     fence: bool,
 ) -> tuple[RightProblem, ...]:
-    """Every missing right, missing workload and scale that a dry run refuses."""
+    """Reports missing permissions, missing workloads, and scaling that fails in a dry run."""
     problems: list[RightProblem] = []
     access, remedy = (
         GrantedPermissions(transport),
@@ -72,7 +72,7 @@ async def check_rights(
 
 
 def missing_rights(name: ClusterName, rights: Iterable[Right], remedy: str) -> list[RightProblem]:
-    """One problem for each namespace in which rights are missing."""
+    """One problem for each namespace in which permissions are missing."""
     return [
         MissingRights(target=name, sentence=f"may not {what}: {remedy}", rights=what)
         for what in in_words(rights)
@@ -162,11 +162,11 @@ async def _fence_problems(
 async def prove_fence(
     transport: Transport, reader: Reader, clock: Clock, ref: WorkloadRef
 ) -> FenceProof | None:
-    """Whether the admission policy would refuse a change of this object by an earlier leader; None if that cannot be told.
+    """Tests whether the admission policy would stop a former leader from changing this object; None if unknown.
 
-    A policy may be in force and still compare with an old epoch: an API server stops to follow the ConfigMaps of
-    policies for good as soon as no bound policy uses one (kubernetes/kubernetes#130887). So the proof is a refusal of
-    the epoch before the fence's. A fence that was never raised refuses no epoch yet.
+    An active policy may still use an old epoch: once no bound policy uses a ConfigMap, the API server permanently stops
+    watching them (kubernetes/kubernetes#130887). The test therefore requires that the previous epoch is rejected. A fence that
+    was never raised rejects no epoch yet.
     """
     in_force = await _is_refused(transport, ref, NO_NUMBER)
     if in_force is not True:

@@ -23,7 +23,7 @@ def name_for(namespace: str) -> str:
 
 
 def namespace_of(name: str) -> str:
-    """Empty for a name that is no spare role's."""
+    """The namespace of the spare role with this name; "" for any other name."""
     return name.removeprefix(PREFIX) if name.startswith(PREFIX) else ""
 
 

@@ -1,4 +1,8 @@
-"""Follows the nodes and the pods of one cluster: it decides when to watch, when to list, and how long to wait after a fault."""
+"""Keeps one cluster's nodes and pods up to date: decides when to watch, when to list, and how long to back off after an error.
+
+A "proof" is evidence, such as a list or a watch bookmark, that the cached objects include every change up to a given time
+(`proven_mono`).
+"""
 
 import asyncio
 from collections import deque
@@ -23,15 +27,15 @@ from failover.supervision import Report, cancel_and_wait, start_task
 
 WATCH_S = 12
 LATE_S = 4.0
-"""A proof that is older than one turn and this is overdue."""
+"""A proof is overdue once it is older than one watch cycle plus these seconds."""
 SMALL = 500
-"""So few pods are listed sooner than a watch brings its bookmark."""
+"""Up to this many pods, a list is faster than waiting for a watch bookmark."""
 MISSES_MAX = 2
-"""After so many watches of one kind without a proof, it lists that kind."""
+"""After this many watches of one kind without a proof, that kind is listed again."""
 LAG_S = 6.0
-"""A watch has not missed if it proves a read from so long before its start: another API server's cache learns of a version seconds later."""
+"""A watch still succeeds if its proof dates from up to this long before its start: another API server's cache can lag by seconds."""
 FIRST_TRIES_MAX = 3
-"""A first list that has failed so often waits like any other, so that it keeps no cluster from being listed again."""
+"""After this many failures, a cluster's first list loses its priority, so that it cannot starve other clusters."""
 FULL_LIST_EVERY_S = 900.0
 BACK_OFF_MAX_S, TOO_MANY_S = 30.0, 300.0
 
@@ -55,7 +59,9 @@ _PLACES: WeakKeyDictionary[asyncio.AbstractEventLoop, _Places] = WeakKeyDictiona
 
 
 class Follower:
-    """`interval_s`: between two proofs, as far as a watch of `WATCH_S` allows. `tell`: gets a sentence about changes that a watch has lost."""
+    """Caches one cluster's nodes and pods. `interval_s`: time between proofs, as far as a watch of `WATCH_S` allows. `tell`:
+    receives a message when a watch has missed changes.
+    """
 
     def __init__(
         self, transport: Transport, reader: Reader, clock: Clock, tell: Callable[[str], None], report: Report
@@ -88,17 +94,19 @@ class Follower:
 
     @property
     def _turn_s(self) -> float:
-        """A shorter watch is cut at its bookmark. A whole one keeps its connection."""
+        """The duration of one watch cycle. A short watch ends at its bookmark; a full-length watch keeps its connection."""
         return WATCH_S if self._length_s == WATCH_S else self._length_s - 2
 
     # -- for those who ask ---------------------------------------------------------------------------------------------
 
     def expect(self, workloads: Sequence[WorkloadRef]) -> None:
-        """Those whose pods the next list keeps whole."""
+        """Sets the workloads for which the next list keeps full pod details."""
         self._workloads = frozenset(workloads)
 
     async def tables(self, uid: str, workloads: Sequence[WorkloadRef], not_before: float) -> Tables:
-        """Proven at or after `not_before`, and never overdue but for the first, which may have taken long. Raises TargetError."""
+        """Returns nodes and pods that are current as of `not_before` or later. Only the first result may be overdue, because the
+        first list can be slow. Raises TargetError.
+        """
         if self._uid not in ("", uid):
             self._begin_anew()
         self._uid = uid
@@ -125,7 +133,7 @@ class Follower:
         return Tables(self.nodes.table, self.pods.table, self.proven_mono, notes)
 
     async def wait_for_proof(self, after_mono: float) -> None:
-        """Until there is a proof of about an interval later, or a fault, or that proof is overdue."""
+        """Waits for a proof about one interval after `after_mono`. Also returns on an error, or when the proof is overdue."""
         wanted, before = after_mono + max(self.interval_s / 2, self.interval_s - WATCH_S / 2), self._error
         with suppress(TimeoutError):
             async with asyncio.timeout(max(self.interval_s, self._turn_s) + LATE_S - 1):
@@ -137,7 +145,7 @@ class Follower:
         self._fail(Unavailable(f"{self._target} was closed", target=self._target), float("inf"))
 
     def _begin_anew(self) -> None:
-        """The address leads to another cluster: nothing that was read, or is being read, counts."""
+        """Discards all data and running reads, because the address now leads to another cluster."""
         for stream in self._streams:
             stream.forget()
         self._task.cancel()
@@ -188,7 +196,7 @@ class Follower:
         return self._wanted_mono > self.proven_mono or not self.pods.table.reading.cover(self._workloads)
 
     async def _unless_hurried(self, work: Coroutine[Any, Any, None]) -> bool:
-        """Returns whether the work has ended by itself."""
+        """Runs `work`, but cancels it if a caller needs fresh data. Returns whether the work finished."""
         self._hurry.clear()
         working, hurry = asyncio.ensure_future(work), asyncio.ensure_future(self._hurry.wait())
         try:
@@ -225,7 +233,9 @@ class Follower:
             await self._unless_hurried(self._watch(self._length_s))
 
     async def _list(self, streams: Sequence[Stream[Any]], *, compare: bool, alive: bool) -> None:
-        """A cluster that does not answer takes no place among the lists. One place serves both kinds, so they are alike in age."""
+        """Lists the streams again. An unreachable cluster takes no list slot. Nodes and pods share one slot, so their data is of
+        similar age.
+        """
         if not alive:
             await self.nodes.ask()
         before = [(one, one.table, one.version) for one in streams]
@@ -280,9 +290,9 @@ class Follower:
 
 @asynccontextmanager
 async def place_to_list(*, first: bool) -> AsyncIterator[None]:
-    """Limits the lists of nodes and pods that run at once, over all clusters. A cluster's first list goes before any repeated one.
+    """Waits for one of the `LISTS_MAX` slots for listing nodes and pods, and holds it.
 
-    Waits for a free place, and holds it.
+    All clusters share the slots. A cluster's first list has priority over repeated lists.
     """
     loop = asyncio.get_running_loop()
     places, turn = _PLACES.setdefault(loop, _Places()), loop.create_future()

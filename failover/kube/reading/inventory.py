@@ -35,7 +35,7 @@ class WorkloadGroup:
 
 @dataclass(slots=True)
 class Extras:
-    """Answers without which an inventory is still complete. `cpu_m`: in use, by node."""
+    """Optional parts of an inventory. `cpu_m`: millicores in use, by node."""
 
     quotas: Quotas = field(default_factory=Quotas)
     services: dict[str, list[ServiceObject]] = field(default_factory=dict)
@@ -44,7 +44,7 @@ class Extras:
 
 @dataclass(frozen=True, slots=True)
 class Tables:
-    """`proven_mono`: they have every change until then. `notes`: about the way in which they are kept."""
+    """A cluster's nodes and pods, including every change up to `proven_mono`. `notes`: warnings about how they are refreshed."""
 
     nodes: NodeTable
     pods: PodTable
@@ -54,7 +54,7 @@ class Tables:
 
 @dataclass(frozen=True, slots=True)
 class Fetched:
-    """`groups` and `errors`: by the path that was asked."""
+    """The parts of an inventory other than nodes and pods. `groups` and `errors` are keyed by request path."""
 
     groups: Mapping[str, WorkloadGroup]
     extras: Extras
@@ -65,7 +65,7 @@ class Fetched:
 def assemble(
     name: ClusterName, uid: str, workloads: Sequence[WorkloadRef], tables: Tables, answers: Fetched, now: Now
 ) -> tuple[ClusterInventory, NodePools]:
-    """`now`: when the reading began. The inventory is as old as its oldest part."""
+    """Builds the inventory, which is as old as its oldest part. `now`: when fetching began."""
     ready, used, extras = tables.nodes.ready(), tables.pods.used(), answers.extras
     free = free_nodes(ready, used)
     pools = NodePools(ready, free)

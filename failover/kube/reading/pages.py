@@ -108,7 +108,7 @@ def version_in(text: str | None) -> int:
 
 
 class _Turns:
-    """Who waits for a turn of one event loop. It does not hold the loop, which would then never be freed."""
+    """The queue of tasks waiting for an event loop iteration. Keeps no reference to the loop, so that the loop can be freed."""
 
     def __init__(self) -> None:
         self._waiting: deque[asyncio.Future[None]] = deque()

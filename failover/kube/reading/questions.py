@@ -1,4 +1,6 @@
-"""Asks a cluster many questions so that one which fails or hangs costs the others neither their answers nor much time."""
+"""Runs many read requests ("questions") against one cluster, so that a request that fails or hangs does not break or much delay
+the others.
+"""
 
 import asyncio
 from collections import deque
@@ -8,10 +10,10 @@ from failover.kube.connection.responses import Forbidden, NoAnswer
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
 
 ClusterQuery = Callable[[], Awaitable[None]]
-"""One question. It keeps its own answer, and may be asked twice."""
+"""One request. It stores its own result, and may be run twice."""
 
 WORKERS_MAX = 6
-"""Each one that hangs holds a connection, and changes need some too."""
+"""Limited because each hanging worker holds a connection, and writes need connections too."""
 STALLED_S, SLOW_S = 0.25, 1.0
 """Another worker starts when no answer came for `STALLED_S`, and every `SLOW_S`: each costs a TLS handshake."""
 SILENCES_MAX = 2
@@ -24,7 +26,7 @@ def concerns_all(error: TargetError) -> bool:
 
 
 class Questions:
-    """Remembers which questions got no answer. These go last the next time, and take turns."""
+    """Runs requests, and remembers which timed out. Those run last in the next round, in rotation."""
 
     def __init__(self, target: str) -> None:
         self._target = target

@@ -44,7 +44,7 @@ TableT = TypeVar("TableT", bound=ObjectTable[Any])
 PAGE, SLOW_PAGE = 500, 50
 PAGE_BYTES = 8 * 1024 * 1024
 SMALL_PAGE_BYTES = 8 * 1024
-"""Such a page is decoded at once. It would wait far longer for a turn than its decoding takes."""
+"""Pages up to this size are decoded immediately: waiting for an event loop iteration would take far longer."""
 GROUPS_AT_ONCE = 4
 """Namespaces whose workloads a run reads at the same time. Changes need connections too."""
 LIST_ATTEMPTS_MAX = 3
@@ -77,9 +77,9 @@ class Reader:
         self._transport = transport
         self._questions = Questions(transport.target)
         self._limits: dict[str, int] = {}
-        """Objects on a page, by path, where they are so large that a whole page would hold up the event loop."""
+        """Reduced page sizes by path, for objects so large that a full page would block the event loop."""
         self._without_keda: dict[str, int] = {}
-        """By namespace: how many more readings do not ask for ScaledObjects."""
+        """By namespace: how many more inventories skip the request for ScaledObjects."""
 
     async def uid(self) -> str:
         """The identity of the cluster: the UID of its namespace kube-system."""
@@ -211,7 +211,7 @@ class Reader:
     def _questions_about(
         self, groups: Mapping[str, WorkloadGroup], extras: Extras
     ) -> dict[str, ClusterQuery]:
-        """Everything that may fail by itself, by its path, the workloads first."""
+        """The requests that may fail independently, keyed by path, with the workloads first."""
         timeout_s = self._transport.patience_s
         namespaces = dict.fromkeys(group.refs[0].namespace for group in groups.values())
         return {

@@ -122,7 +122,7 @@ class ObjectIdentity(ApiShape):
 
 
 class Identified(ApiShape):
-    """Any object of a watch. `code`: of a Status, which stands in its place after an error."""
+    """Any object in a watch event. `code`: from the Status that replaces the object after an error."""
 
     metadata: ObjectIdentity | None = None
     code: int = 0
