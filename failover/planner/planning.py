@@ -119,7 +119,7 @@ def _deploy(fleet: FleetView, concerned: tuple[Application, ...]) -> list[Applic
 
 
 def _with_equal_rows(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
-    """Marks the objects of others that have the values of the application's manifests."""
+    """Marks the unmanaged objects that already match the application's manifests."""
     foreign = {
         (row.cluster, row.object) for row in part.plan.objects if row.standing is ObjectStanding.NOT_OURS
     }
@@ -153,10 +153,10 @@ ROUNDS_MAX = 40
 
 
 def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[ApplicationSteps]:
-    """Plans all concerned applications together.
+    """Plans all affected applications together.
 
-    An application that must be left out frees the room planned for it, so the others are placed again without it. The
-    last one of the last tier is left out first: earlier ones may fit once it is gone.
+    Leaving an application out frees its planned capacity, so the others are placed again. The last application of the lowest
+    tier is left out first, because earlier ones may then fit.
     """
     targets = target_refusals(fleet)
     free = free_room(fleet, tuple(application.name for application in concerned))
@@ -270,7 +270,7 @@ def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
 
 
 def _sync(fleet: FleetView, concerned: tuple[Application, ...]) -> Plan:
-    """Plans the end of all differences. Applications without any are not part of the plan, unless they were named."""
+    """Plans the correction of all drift. An application without drift is in the plan only if the request names it."""
     parts = [_with_unproven(fleet, part) for part in _returns(fleet, concerned)]
     named = fleet.request.applications
     told = [
@@ -294,9 +294,9 @@ def _with_unproven(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps
 
 
 def _only_lost(fleet: FleetView, displacements: tuple[Displacement, ...]) -> FleetView:
-    """The view whose sources are the clusters that these runs moved something off.
+    """Narrows the view's sources to the clusters that these runs moved something off.
 
-    Others of the same region may have stood in for them: they give that back, as any substitute does.
+    Other clusters of the region may run replacement replicas, which the failback removes as usual.
     """
     lost = fleet.sources & {name for item in displacements for name in item.plan.sources}
     lost |= fleet.sources & {
@@ -336,7 +336,7 @@ def _concerned(fleet: FleetView) -> tuple[Application, ...]:
 
 
 def _still_publishes(fleet: FleetView, application: Application) -> bool:
-    """Whether a name holds a source that has left the placement. Its clients are protected until it has left the names too."""
+    """Whether DNS still points to a source. A cluster removed from the placement stays protected until it leaves DNS too."""
     known = (name for name in application.dns if name.zone in fleet.zones)
     return bool(fleet.sources) and any(clusters_behind(fleet, name) & fleet.sources for name in known)
 

@@ -1,7 +1,7 @@
-"""Plans the return of client traffic to a region in stages, for example 10, 50 and 100 %.
+"""Plans the return of client traffic to a region in stages (a "ramp"), for example 10, 50 and 100 %.
 
-Weighted record sets give exactly the share asked for. Plain ones have no weights, so a stage publishes the number of
-addresses that comes nearest, and reports the share that results.
+Weighted record sets give exactly the requested share. For plain record sets, a stage publishes the number of addresses that
+comes nearest, and reports the resulting share. `home` values are the record values of the returning clusters.
 """
 
 from collections.abc import Collection
@@ -67,7 +67,7 @@ class Ramp:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _RecordRamp:
-    """The return of one name: its record set at each stage."""
+    """The ramp of one DNS name: its record set at each stage."""
 
     name: DNSName
     held: RecordSet | None
@@ -78,9 +78,9 @@ class _RecordRamp:
 def plan_ramp(
     fleet: FleetView, application: Application, duties: Duties, may_leave: Collection[ClusterName] | None
 ) -> Ramp:
-    """Stages that bring the application's names to their intended content. `may_leave`: see `intended_values`.
+    """Plans the stages that bring the application's DNS names to their desired values. `may_leave`: see `intended_values`.
 
-    A failback waits for a name to which its clients cannot return. Other plans change the rest, and name it.
+    If one DNS name cannot be changed, a failback is refused. Other plans change the rest and report that name.
     """
     if may_leave is not None and application.beside is not None:
         may_leave = {
@@ -138,7 +138,7 @@ def plan_ramp(
 
 
 def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozenset[str]) -> _RecordRamp:
-    """Addresses that a ramp has begun to publish go on from there."""
+    """Plans the stages of one DNS name. A partly finished ramp continues from the addresses already published."""
     held = current_set(fleet, name)
     current = values_of(name, held)
     coming = (goal - current) | (light_values(fleet, name, held) & goal)
@@ -169,7 +169,7 @@ def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozen
 
 
 def _with_former_ttl(fleet: FleetView, application: Application, way: _RecordRamp) -> _RecordRamp:
-    """The failback that ends the application's last move restores the TTL that the first one found."""
+    """Restores the TTL from before the application's first move, if this failback ends the last move."""
     goal = way.stages[-1]
     ttl = fleet.snapshot.former_ttls.get((way.name.zone, *goal.key), 0)
     others_away = any(
@@ -187,7 +187,9 @@ def _left_by_a_run(fleet: FleetView, name: DNSName) -> bool:
 
 
 def _switched_way(fleet: FleetView, application: Application, name: DNSName, goal: RecordSet) -> _RecordRamp:
-    """Each stage gives the returning values a share of their resting weight, and takes as much from raised standbys."""
+    """Plans stages that give the returning values a share of their baseline weight, and take as much from activated standby
+    records.
+    """
     held = current_set(fleet, name)
     assert held is not None
     home = frozenset(value for value in goal.values if goal.weight_of(value) > held.weight_of(value))
@@ -206,7 +208,7 @@ def _switched_way(fleet: FleetView, application: Application, name: DNSName, goa
 
 
 def _stage(held: RecordSet, goal: RecordSet, home: frozenset[str], share: Fraction) -> RecordSet:
-    """A share of a small weight may be 0: that stage then changes nothing."""
+    """Returns the record set at one stage. A share of a small weight may round to 0, and the stage then changes nothing."""
     wanted = {
         value: weight
         for value in home
@@ -256,7 +258,7 @@ def _switching_notes(fleet: FleetView, application: Application, way: _RecordRam
 
 
 def light_values(fleet: FleetView, name: DNSName, held: RecordSet | None) -> frozenset[str]:
-    """Values of clusters that have only a part of their resting weight, as after a return that was stopped."""
+    """Returns the cluster values that have only part of their baseline weight, for example after an interrupted failback."""
     if held is None:
         return frozenset()
     light = (one.value for one in held.resting if 0 < held.weight_of(one.value) < one.weight)
@@ -328,7 +330,7 @@ def _in_turn(homes: list[tuple[str, ...]]) -> list[str]:
 
 
 def _share(fleet: FleetView, application: Application, after: RecordSet, home: frozenset[str]) -> int:
-    """Percent of clients that go to the home addresses: by weight, or by number of addresses."""
+    """Returns the percentage of clients sent to the returning addresses, by weight or by number of addresses."""
     shares = client_shares(fleet, application, after).items()
     return round(
         100 * sum(share for value, share in shares if canonical_value(after.record_type, value) in home)

@@ -1,4 +1,4 @@
-"""Plans the record changes that take the sources out of DNS and bring in the clusters that carry the application."""
+"""Plans the DNS changes that remove the clusters being left (`sources`) and add the clusters that now serve the application."""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
@@ -33,7 +33,7 @@ class Traffic:
     held_back: tuple[Refusal, ...] = ()
 
     failing: Fraction = Fraction(0)
-    """The share of clients that reach an address which is about to leave; of the name where it is smallest."""
+    """The share of clients that reach an address about to be removed. With several DNS names, the smallest such share."""
 
 
 def plan_traffic(
@@ -115,13 +115,13 @@ def plan_traffic(
 
 
 def _may_join(fleet: FleetView, takes_traffic: Callable[[ClusterName], bool], cluster: ClusterName) -> bool:
-    """A cluster that has just stopped answering keeps its verdict for some seconds."""
+    """Whether the cluster may be added to DNS. Also checks its latest probes, because a verdict lags a failure by some seconds."""
     doubted = not DISTRUSTS_PROBES.isdisjoint(fleet.request.overrides)
     return takes_traffic(cluster) and (doubted or fleet.probes.answers(cluster) is not False)
 
 
 def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
-    """Whether dead members give way to one that leads to no cluster, such as a static page: it may serve, and they do not."""
+    """Whether traffic moves from dead clusters to a record outside the fleet, such as a static page, which at least may serve."""
     dead = fleet.unplanned and all(fleet.kind(cluster).no_longer_serves for cluster in fleet.sources)
     return dead and any(one.foreign and one.value in after.answered for one in after.members)
 
@@ -159,7 +159,7 @@ def current_set(fleet: FleetView, name: DNSName) -> RecordSet | None:
 
 
 def record_set(name: DNSName, values: frozenset[str], weights: Mapping[str, int] | None = None) -> RecordSet:
-    """A record set with these values and the policy's TTL. `weights`: of those that are on their way back."""
+    """Returns a record set with these values and the policy's TTL. `weights`: the reduced weights of values in a staged failback."""
     ordered = tuple(sorted(values))
     shares = tuple((weights or {}).get(value, WHOLE) for value in ordered) if name.weighted else ()
     return RecordSet(
@@ -241,9 +241,9 @@ def unreadable_beside(fleet: FleetView, application: Application, name: DNSName)
 
 
 def is_ours(fleet: FleetView, application: ApplicationName, name: DNSName) -> bool:
-    """We may write this name: it does not exist yet, or our fence stands and a change of ours created or adopted it (I14).
+    """Whether failover may write this DNS name: it is absent, or the fence exists and failover created or adopted the name (I14).
 
-    For a steered name the policy is the permission.
+    For a steered name, the policy is the permission.
     """
     zone = fleet.policy.zone(name.zone)
     if zone.adopt or name.steered or current_set(fleet, name) is None:
@@ -263,7 +263,7 @@ def zone_unreadable(application: ApplicationName, zone: ZoneName) -> Refusal:
 
 
 def _publishes_source(fleet: FleetView, name: DNSName) -> bool:
-    """A zone that cannot be read, and records that cannot be written, may lead to any cluster of the name."""
+    """Whether the DNS name may point to a source. An unreadable zone or unwritable record may point to any of the name's clusters."""
     if name.zone not in fleet.zones or unwritable(fleet, ApplicationName(""), name):
         return bool(fleet.sources.intersection(name.clusters))
     held = current_set(fleet, name)
@@ -323,7 +323,7 @@ def _next_set(
 
 
 def with_policy_ttl(name: DNSName, held: RecordSet) -> RecordSet:
-    """The TTL of a steered name is its owner's."""
+    """Returns the record set with the policy's TTL. A steered DNS name keeps its owner's TTL."""
     return held if name.steered else replace(held, ttl=name.ttl)
 
 

@@ -1,4 +1,9 @@
-"""Switches the values of a name off and on, where its weights are its owner's: a steered name, or one with uneven weights."""
+"""Moves traffic by changing record weights, for DNS names whose owner chose the weights: steered names, and names with uneven
+weights.
+
+A value is switched "off" with weight 0, and its `resting` (baseline) weight is remembered. A standby record is `raised` when
+failover gives it weight.
+"""
 
 import math
 from collections.abc import Callable, Collection, Mapping
@@ -15,11 +20,11 @@ from failover.planner.fleet_view import FleetView
 WEIGHT_MAX = 255
 """The highest weight that every provider takes."""
 DIGITS = 6
-"""Of a fractional weight."""
+"""The number of decimal places in a fractional weight."""
 
 
 def with_weights(held: RecordSet, wanted: Mapping[str, Weight], new: Weight = WHOLE) -> RecordSet:
-    """The record set with these weights, and with the resting ones remembered. A value that it lacks rests at `new`."""
+    """Returns the record set with these weights, remembering the baseline weights. An added value gets the baseline `new`."""
     weights = dict(zip(held.values, held.weights, strict=True)) | dict(wanted)
     resting = {one.value: one for one in held.resting if one.value not in wanted}
     for value, weight in wanted.items():
@@ -47,12 +52,12 @@ def without(held: RecordSet, values: Collection[str]) -> RecordSet:
 
 
 def is_weighted(held: RecordSet) -> bool:
-    """Whether clients are divided by its weights. Other members are only on or off."""
+    """Whether the weights divide the clients. Other routing records are only on or off."""
     return held.routing in (None, Routing.WEIGHTED)
 
 
 def rests_off(held: RecordSet, value: str) -> bool:
-    """Whether it is a standby that gets clients only once failover raises it. A secondary rests on."""
+    """Whether the value is a standby record that gets clients only once failover activates it. A secondary record is normally on."""
     if held.routing is Routing.SWITCHED:
         return held.is_standby(value) and not held.resting_weight(value)
     return is_weighted(held) and held.is_standby(value)
@@ -75,18 +80,22 @@ def usual_weight(held: RecordSet, own: Collection[str]) -> Weight:
 
 
 def raised(held: RecordSet) -> list[str]:
-    """The standbys that rest off, and are on."""
+    """Returns the standby values that are normally off and are on now."""
     return [value for value in held.values if rests_off(held, value) and held.weight_of(value)]
 
 
 def in_turns(held: RecordSet, values: Collection[str]) -> list[list[str]]:
-    """These members of a switch by rank, without those that cannot serve."""
+    """Groups these load balancer pools or routing controls by rank, leaving out those that cannot serve."""
     able = [one for one in held.members if one.value in values and one.records[0].weight]
     return [[one.value for one in able if one.rank == rank] for rank in sorted({one.rank for one in able})]
 
 
 def standby_weights(held: RecordSet, standbys: Collection[str]) -> dict[str, Weight]:
-    """The weight that went off, divided among these standbys. At a switch those of one rank get their own: the rank that is on, or else the first."""
+    """Divides the switched-off weight among these standby records.
+
+    At a global load balancer or routing control, the records of one rank get their own weights instead: the rank that is on, or
+    else the first.
+    """
     gone = sum(max(0, one.weight - held.weight_of(one.value)) for one in held.resting)
     if not gone or not standbys:
         return {}
@@ -101,7 +110,7 @@ def standby_weights(held: RecordSet, standbys: Collection[str]) -> dict[str, Wei
 
 
 def with_less_standby(held: RecordSet) -> RecordSet:
-    """The record set in which raised standbys keep no more weight than is still off."""
+    """Returns the record set in which activated standby records have no more weight than is still switched off."""
     most = standby_weights(held, raised(held))
     return with_weights(
         held,
@@ -123,8 +132,9 @@ def away_from_sources(
     takes_traffic: Callable[[ClusterName], bool],
     carry: Callable[[Collection[ClusterName]], bool],
 ) -> RecordSet:
-    """The sources go off, and clusters that may take clients get their resting weight. Standbys are raised only if the
-    clusters that stay cannot `carry` the clients.
+    """Returns the record set with the sources off, and with baseline weights for the clusters that may take clients.
+
+    Standby records are activated only if the remaining clusters cannot `carry` the clients.
     """
     own = cluster_values(fleet, held)
     usual = usual_weight(held, own)
@@ -160,7 +170,7 @@ def away_from_sources(
 
 
 def standby_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    """The clusters that stand by in a name of the application, and get clients from none."""
+    """Returns the clusters that have a standby record for the application and get clients from none of its DNS names."""
     idle, answered = set[ClusterName](), set[ClusterName]()
     for name in application.dns:
         held = fleet.record_sets.get((name.zone, name.name, name.record_type.value))
@@ -173,7 +183,10 @@ def standby_clusters(fleet: FleetView, application: Application) -> frozenset[Cl
 
 
 def standby_turns(fleet: FleetView, application: Application) -> dict[ClusterName, int]:
-    """The turn of each cluster that stands by, from 1. At a switch it follows the rank, and a member that cannot serve is last."""
+    """Returns the order, from 1, in which standby clusters are used.
+
+    At a global load balancer or routing control the order follows the rank, and a cluster that cannot serve is last.
+    """
     found = dict.fromkeys(standby_clusters(fleet, application), 1)
     for name in application.dns:
         held = fleet.record_sets.get((name.zone, name.name, name.record_type.value))
@@ -201,7 +214,7 @@ def client_shares(fleet: FleetView, application: Application, held: RecordSet) -
 
 
 def shares_sentence(fleet: FleetView, application: Application, held: RecordSet) -> str:
-    """`shop.example. then sends south-1 60 %, west-1 40 % of its clients`."""
+    """Describes the resulting shares, for example `shop.example. then sends its clients: 60 % to south-1, 40 % to west-1`."""
     shares = client_shares(fleet, application, held)
     if held.by_place and len(shares) > 1:
         return f"{held.label} then sends its clients to {', '.join(shares)} by their place: the shares are unknown"

@@ -1,7 +1,7 @@
-"""Plans the repair of a DNS zone, and the adoption of existing names.
+"""Plans the repair of a DNS zone, and the adoption of existing DNS records.
 
-A repair gives each name its intended content. Of clusters whose state is unknown, those stay that the last run wrote, at any
-provider, or that another provider holds. Automation repairs only names that differ from these.
+A repair gives each DNS name its desired values. A cluster in an unknown state stays published if the last run wrote it at any
+provider, or if another provider publishes it. Automation repairs only DNS names that differ from those records.
 """
 
 from collections.abc import Sequence
@@ -149,7 +149,9 @@ def _repairs(
 def _switched(
     fleet: FleetView, application: Application, name: DNSName, held: RecordSet, written: RecordSet | None
 ) -> RecordSet:
-    """The owner's weights stay. Values of a name with `weights: true` that somebody added or deleted are put right."""
+    """Returns the repaired record set with the owner's weights. With `weights: true`, also reverts values that somebody added or
+    deleted.
+    """
     duties, after = duties_of(fleet, application), held
     if not (name.steered or fleet.request.members_only or written is None or not written.weights):
         for value in set(written.values) - set(held.values):
@@ -212,7 +214,7 @@ def _may_switch_off(
 def _as_intended(
     fleet: FleetView, application: Application, name: DNSName, written: RecordSet | None
 ) -> RecordSet | None:
-    """The intended content, starting from the written one."""
+    """Returns the desired record set, starting from the one written last."""
     key = (name.zone, absolute_name(name.name), name.record_type.value)
     as_written = replace(fleet, record_sets={} if written is None else {key: written})
     if written is not None and switches(name, written):

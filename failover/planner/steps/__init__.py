@@ -1,1 +1,1 @@
-"""Builds the steps of a plan, splits large ones, and widens the steps of a run that is under way."""
+"""Builds the steps of a plan, splits large steps, and extends the plan of a run in progress when an outage spreads."""

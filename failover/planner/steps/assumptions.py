@@ -1,4 +1,4 @@
-"""Records the facts that a plan rests on, and checks them again before the plan is applied."""
+"""Records the facts that a plan assumes, such as verdicts and replica counts, and checks them again before the plan is applied."""
 
 from collections.abc import Iterable
 
@@ -27,7 +27,7 @@ UNREAD = "unknown"
 
 
 def steady_sources(sources: Iterable[ClusterName], failing_percent: int) -> frozenset[ClusterName]:
-    """The sources whose verdicts a plan rests on. The verdict of one that fails again and again changes all the time."""
+    """Returns the source clusters whose verdicts the plan assumes. Empty for flapping clusters, whose verdicts keep changing."""
     return frozenset(sources) if failing_percent >= 100 else frozenset()
 
 
@@ -124,7 +124,9 @@ def check_assumptions(plan: Plan, snapshot: Snapshot, policy: Policy) -> Refusal
 
 
 def _reached(plan: Plan) -> dict[str, set[str]]:
-    """Where the plan adds replicas: all numbers on the way. Replicas that are there already were prepared on suspicion."""
+    """Returns every count between `before` and `after` of each scale-up. Pre-scaling may reach these without making the plan
+    stale.
+    """
     found: dict[str, set[str]] = {}
     for step in plan.steps:
         if isinstance(step, ScaleStep) and step.after > step.before:

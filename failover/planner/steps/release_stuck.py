@@ -1,4 +1,4 @@
-"""Releases added replicas that cannot start, once others do their work elsewhere."""
+"""Removes ("releases") added replicas that cannot start, once replicas in other clusters do their work."""
 
 from dataclasses import dataclass
 
@@ -49,7 +49,7 @@ def stuck_to_release(fleet: FleetView, case: PlacementRequest, capacity: int) ->
 
 
 def added_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName) -> int:
-    """Replicas that our runs have added to the workload there."""
+    """Returns how many replicas failover's runs have added to the workload in the cluster."""
     seen, now = fleet.inventories.get(cluster), fleet.snapshot.now
     found = cluster_replicas(fleet.moves, case.application.name, case.workload, cluster, seen, now)
     return max(0, found.added) if found is not None else 0

@@ -1,4 +1,4 @@
-"""Recomputes the replica counts of shed steps after some of the applications that needed the room were left out."""
+"""Recomputes the replica counts of shed steps after some applications that needed the capacity were left out of the plan."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -9,10 +9,10 @@ from failover.model.steps import Step, is_shed
 
 
 def renumber_shed_steps(steps: Iterable[Step]) -> tuple[Step, ...]:
-    """The steps, with every shed workload reduced only by what the remaining steps need.
+    """Returns the steps, with each shed workload reduced only by what the remaining steps need.
 
-    Several applications may need room from one workload. Its steps then build on each other with absolute numbers
-    (I18), so dropping one changes those after it.
+    Several applications may need capacity from one workload. Those steps build on each other with absolute counts (I18), so
+    dropping one step changes the later ones.
     """
     steps = tuple(steps)
     standing: dict[tuple[ClusterName, WorkloadRef], int] = {}

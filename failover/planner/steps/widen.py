@@ -42,7 +42,7 @@ def widen(former: Plan, kept: frozenset[StepId], latest: Plan, *, share: float =
 
 
 def _first_resting(former: Plan, latest: Plan) -> tuple[RestingReplicas, ...] | None:
-    """Resting replicas are recorded once: at the opening of the run. Only an edit of the placement divides them anew."""
+    """Returns the baseline replicas recorded when the run began. Only an edit of the placement divides them again."""
     if former.resting is None:
         return None
     known = {(row.cluster, row.workload) for row in former.resting}

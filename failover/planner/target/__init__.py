@@ -1,4 +1,5 @@
-"""The target: the replicas that each workload should have in each cluster.
+"""Computes the target: the replica count that each workload should have in each cluster.
 
-It follows from the policy, the resting replicas, the open moves, and the fleet's present room and health. Nothing here reads a run.
+The target follows from the policy, the baseline (`resting`) replicas, the moves awaiting failback, and the fleet's current free
+capacity and health. This package never reads a run.
 """
