@@ -60,9 +60,9 @@ class Displacement:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reservation:
-    """Room that an unfinished run will use: `replicas` of a workload that the cluster has not been asked for yet.
+    """Capacity that an unfinished run will use: `replicas` of a workload that the cluster has not been asked for yet.
 
-    `sent`: the change was sent, and its effect was not seen yet; otherwise the run may still be planned again.
+    `sent`: the change was sent, but its effect has not been seen yet. Until then, the run may still be replanned.
     """
 
     run: RunId
@@ -75,11 +75,12 @@ class Reservation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OtherVersion:
-    """Objects of an application that a cluster got in another version than the intended one.
+    """An application's objects that a cluster has in a version other than the desired one.
 
-    `unproven`: they are those of a deploy that did not succeed. `unknown`: Secrets among them whose intended value neither the
-    files nor any cluster has. `newer`: they were deployed after the backup from which the store comes, so they must stay.
-    `in_manifests`: the present manifests have that newer version. `older_in_manifests`: they have one from before the backup.
+    `unproven`: the objects come from a deploy that did not succeed. `unknown`: Secrets among them whose desired value is in
+    neither the files nor any cluster. `newer`: they were deployed after the backup from which the store was restored, so they
+    must stay. `in_manifests`: the current manifests have that newer version. `older_in_manifests`: the manifests have a version
+    from before the backup.
     """
 
     objects: tuple[ObjectRef, ...]
@@ -108,7 +109,7 @@ class Snapshot:
     policy_generation: str
     judgement: Judgement
     inventories: tuple[ClusterInventory, ...] = ()
-    """The latest complete one of each cluster, however old. A cluster that was never inspected has none."""
+    """The latest complete inventory of each cluster, however old. A cluster that was never read has none."""
     zones: tuple[ZoneState, ...] = ()
     """Only those that could be read completely."""
     demands: tuple[Demand, ...] = ()
@@ -117,11 +118,11 @@ class Snapshot:
     busy: tuple[tuple[ApplicationName, RunId], ...] = field(default=())
     """Applications with an unfinished run, and that run."""
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
-    """Clusters from which finished runs moved an application away. What its workloads still ask for there need not run elsewhere."""
+    """Clusters from which finished runs moved an application. Replicas that are still requested there need no further replacement."""
     resting: RestingRecords = field(default_factory=dict)
-    """The resting replicas of the workloads that runs have changed, and that are not back at them."""
+    """The baseline replicas of workloads that runs have scaled and that have not returned to their baseline."""
     suspected: frozenset[ApplicationName] = frozenset()
-    """Applications with replicas that were prepared for a loss which has not come. Automation removes those."""
+    """Applications that were pre-scaled for a loss that was not confirmed. Automation removes the extra replicas."""
     written: tuple[RecordSet, ...] = ()
     """Each record set as the last run wrote it, in any zone."""
     former_ttls: Mapping[tuple[ZoneName, str, str], int] = field(default_factory=dict)
@@ -134,27 +135,27 @@ class Snapshot:
     hosting: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     """Clusters that hold workloads which failover has created for an application. Only the comparison of `status` gets them."""
     left_running: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()
-    """The same for workloads without manifests that have replicas in a cluster outside their placement."""
+    """Workloads without manifests that have replicas in a cluster outside their placement. Like `hosting`, set only for `status`."""
     usual: Mapping[tuple[ApplicationName, WorkloadRef], Mapping[ClusterName, int]] = field(
         default_factory=dict
     )
     """The replicas that served each workload's clients when the fleet was last in order."""
     reserved: tuple[Reservation, ...] = ()
-    """Room that unfinished runs will use."""
+    """Capacity that unfinished runs will use."""
     windows: tuple[tuple[ApplicationName, str], ...] = ()
     """The time window that is in force now, by application."""
     deployed_limits: Mapping[tuple[ClusterName, WorkloadRef], tuple[int, int]] = field(default_factory=dict)
     """(minReplicas, maxReplicas) of autoscalers that were deployed after runs had added replicas. A failback ends at these."""
     releases: tuple[Release, ...] = ()
-    """The objects of each application: in its intended version, or as a deploy shall bring them."""
+    """Each application's objects, in the desired version or in the version about to be deployed."""
     in_manifests: frozenset[WorkloadRef] = frozenset()
     """Workloads that the present manifests hold, deployed or not, and those of applications whose manifests cannot be read."""
     unproven: frozenset[tuple[ApplicationName, str]] = frozenset()
     """Versions that were deployed last, and whose rollout has not succeeded."""
     objects: tuple[ClusterObjects, ...] = ()
-    """The latest reading of the objects of clusters that lack some, or that a deploy is about."""
+    """The objects last read from clusters that lack some, or that a deploy concerns."""
     needed: tuple[Needed, ...] = ()
-    """What a removal would take from other applications."""
+    """Objects to be removed that other applications still need."""
     jobs: tuple[tuple[ClusterName, OwnedObject], ...] = ()
     """For a deploy: the ledger's Jobs, also of clusters that have left the placement."""
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)

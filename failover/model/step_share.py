@@ -10,9 +10,9 @@ from failover.model.policy import WorkloadRef
 
 
 def running(parts: Iterable[ApplicationPlan], workload: WorkloadRef) -> int:
-    """Replicas of the workload that the fleet runs before the plan, or after it where it runs none yet.
+    """Return the workload's fleet-wide replicas before the plan, or after the plan if none run yet.
 
-    Of a workload that is only shed or restored, the plan knows the clusters concerned alone.
+    For a workload that is only shed or restored, the count covers just the affected clusters.
     """
     parts = tuple(parts)
     rows = [row for part in parts for row in part.placements if row.workload == workload]
@@ -32,5 +32,5 @@ def movable(replicas: int, share: float) -> int:
 
 @lru_cache(maxsize=16)
 def _as_written(share: float) -> Fraction:
-    """The decimal number of the policy: as a float, 0.29 of 100 replicas is less than 29."""
+    """Return the policy's decimal share as an exact fraction. With floats, 0.29 of 100 replicas would be less than 29."""
     return Fraction(str(share))

@@ -1,4 +1,4 @@
-"""The kinds of steps that a plan is made of, and the target and the worker of each."""
+"""The kinds of step in a plan, which cluster or zone each step needs (its target), and which worker executes it."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -53,10 +53,10 @@ class ScaleStep:
 class WaitReadyStep:
     """Wait until enough replicas of the application's workloads are ready.
 
-    `targets`: (cluster, workload, replicas that must be ready there). `share`: percent of their sum that is enough
-    (the floor, I9). After `deadline_s` the run continues as partial. After `patience_s` (0: never) it goes on with what
-    is ready. `rollout`: the targets and `objects` must be rolled out, whatever their number of replicas. `soak_s`: so long they
-    must stay so, and their clusters' clients be served.
+    `targets`: (cluster, workload, replicas that must be ready there). `share`: the percentage of their sum that is enough (the
+    floor, I9). After `deadline_s` the run continues as partial. After `patience_s` (0: never) the run continues with the ready
+    replicas. `rollout`: the targets and `objects` must be rolled out, whatever their replica count. `soak_s`: how long they
+    must stay rolled out while their clusters serve clients.
     """
 
     kind: ClassVar[str] = "wait-ready"
@@ -159,12 +159,14 @@ class ObjectStep:
     reason: str = ""
     action: ObjectAction = later(ObjectAction.APPLY)
     heir: ApplicationName | None = later(None)
-    """The application that gets an object which this one lets go of."""
+    """The application that takes over the object when this application releases it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WaitObjectStep:
-    """Wait until an object of ours is ready: a Job has succeeded, a quota is enforced. `assumed`: a person says that it is."""
+    """Wait until a managed object is ready, for example a Job has succeeded or a quota is enforced. `assumed`: a person declared
+    it ready.
+    """
 
     kind: ClassVar[str] = "wait-object"
     id: StepId
@@ -211,13 +213,13 @@ ConditionStep: TypeAlias = (
 """Steps that wait until a condition holds, for `deadline_s` at most."""
 Step: TypeAlias = ChangeStep | ConditionStep | WaitStep
 WriterMoveStep: TypeAlias = DatabaseStep | WaitDatabaseStep | RestartStep | WaitServedStep
-"""Steps of any row that belong to the move of a database's writer."""
+"""The changes and waits that move a database's writer."""
 CronJobMoveStep: TypeAlias = CronJobStep | WaitCronJobStep
-"""Steps of any row that belong to the move of a CronJob."""
+"""The changes and waits that move a CronJob."""
 ClusterStep: TypeAlias = (
     ScaleStep | ProveGoneStep | ObjectStep | WaitObjectStep | DryRunStep | WriterMoveStep | CronJobMoveStep
 )
-"""Steps of any row that need the API server of one `cluster`."""
+"""The changes and waits that need the API server of one `cluster`."""
 
 
 def target_of(step: Step) -> str:
@@ -228,8 +230,10 @@ def target_of(step: Step) -> str:
 
 
 def worker_of(step: Step) -> str:
-    """Who carries a step out. A cluster has one worker for its replicas and one for its other objects, a zone one for each
-    application, each step of a writer's or a CronJob's move its own, and all else that waits has one.
+    """Return the name of the worker that executes a step.
+
+    A cluster has one worker for scaling and one for objects. A zone has one per application. Each step that moves a writer or a
+    CronJob has its own worker, and all other waits share one.
     """
     if isinstance(step, ScaleStep):
         return f"cluster/{step.cluster}"

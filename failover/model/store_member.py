@@ -7,9 +7,10 @@ LEFT_BEHIND = "this controller was left behind by `failover store detach`: a fen
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoreMember:
-    """`voters`: members of its cluster that vote. `trouble`: why it does not serve; "" if it does. `quota_bytes`: 0 if unknown.
+    """One etcd member. `voters`: the voting members of its cluster. `trouble`: why it does not serve; "" if it does.
+    `quota_bytes`: 0 if unknown.
 
-    `error`: gRPC's own text behind `trouble`. It goes into logs and JSON, and into no sentence.
+    `error`: gRPC's original text behind `trouble`, for logs and JSON only.
     """
 
     address: str

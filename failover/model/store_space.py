@@ -1,4 +1,4 @@
-"""How full a controller's volume or etcd's quota is, and what follows from that."""
+"""Rates how full a controller's volume or etcd's quota is, to decide when to warn, page or refuse deploys."""
 
 from dataclasses import dataclass
 from enum import IntEnum

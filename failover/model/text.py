@@ -1,4 +1,4 @@
-"""Text for people. What comes from outside is made safe to show: vantages, API servers, proxies and people may write anything."""
+"""Formats text for people, and sanitizes untrusted text from vantages, API servers, proxies and users."""
 
 from collections.abc import Iterable
 
@@ -15,7 +15,7 @@ def one_line(text: object, longest: int | None = None) -> str:
 
 
 def some(texts: Iterable[str], named: int = 5) -> str:
-    """The first few of them, and how many more there are."""
+    """Join the first `named` texts and count the rest, for example `a, b, and 3 more`."""
     found = list(texts)
     more = len(found) - named
     return ", ".join([*found[:named], *([f"and {more} more"] if more > 0 else [])])
@@ -45,7 +45,7 @@ def exact_duration(seconds: float) -> str:
 
 
 def without_name(sentence: str, name: str) -> str:
-    """A sentence without the name that it begins with, for a place where that name stands already."""
+    """Strip a leading `name: ` from a sentence, for output that already shows the name."""
     for prefix in (f"{name}: ", f"zone {name}: ", f"cluster {name}: "):
         if sentence.startswith(prefix):
             return without_name(sentence.removeprefix(prefix), name)

@@ -18,7 +18,9 @@ class Role(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class User:
-    """`token_sha256`: one digest, or two during a rotation. `applications`: the only ones that it may change; () for all."""
+    """An API user. `token_sha256`: one digest, or two during a rotation. `applications`: the only ones that the user may change;
+    () for all.
+    """
 
     name: str
     role: Role

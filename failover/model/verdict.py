@@ -121,7 +121,7 @@ class Verdict:
     confirm_needed_s: float = 0.0
     first_failure_mono: float | None = None
     first_failure_took_s: float = later(0.0)
-    """How long the probe that failed then had lasted, and so at least the outage."""
+    """How long the first failed probe took. The outage had lasted at least that long when the probe ended."""
     last_success_mono: float | None = None
     evidence: tuple[Evidence, ...] = ()
     hold_down_until: datetime | None = None

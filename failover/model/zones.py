@@ -31,7 +31,9 @@ ZONE_CHANGES_PER_S = 1000.0
 """Each application is one change. Adapters keep to their providers' request limits by themselves."""
 
 ZONE_PATIENCE_S, ZONE_PATIENCE_BESIDE_S = 600.0, 120.0
-"""The second where another provider holds the zone as well: it serves meanwhile, and a repair catches this one up."""
+"""Default waits for a silent provider. The shorter one applies if another provider also serves the zone; a repair updates the
+silent one later.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,13 +95,13 @@ class DNSName:
     clusters: tuple[ClusterName, ...]
     weighted: bool = later(False)
     identifiers: tuple[tuple[ClusterName, str], ...] = later(())
-    """Of a steered name: the set identifier of each cluster whose member does not lead to its endpoint."""
+    """For a steered DNS name: the set identifier of each cluster whose routing record does not point to the cluster's endpoint."""
     create_only: bool = later(False)
     """An external-dns that has marked the name never changes it."""
 
     @property
     def steered(self) -> bool:
-        """Its records are their owner's: failover only switches members off and on."""
+        """Whether another tool owns the routing records, so that failover only turns them off and on."""
         return self.record_type is RecordType.STEERED
 
     @property

@@ -1,4 +1,4 @@
-"""The only package that talks to receivers of notifications: by HTTP, or through apprise.
+"""The only package that talks to receivers of notifications, by HTTP or through apprise.
 
-It decides nothing. No sentence of it holds an address or a secret.
+The package makes no decisions. Its error messages never contain an address or a secret.
 """

@@ -9,7 +9,7 @@ from failover.paging.requests import defused
 
 
 def open_service(url: str) -> Any:
-    """Raises LocalFault."""
+    """Return an Apprise object for the URL. Raises LocalFault if apprise is not installed or rejects the URL."""
     try:
         import apprise
     except ImportError:
@@ -21,7 +21,7 @@ def open_service(url: str) -> Any:
 
 
 def send_by_apprise(url: str, message: Message) -> None:
-    """apprise does not tell why a service failed, so no failure counts as a refusal for good."""
+    """Send one message. apprise does not report why a service failed, so every failure counts as temporary."""
     body = defused(plain_text(message))
     for own in filter(None, (message.runbook, message.link)):
         body = body.replace(f": {defused(own)}", f": {own}")

@@ -25,7 +25,7 @@ from failover.supervision import start_thread
 
 DEADLINE_S = 10.0
 APPRISE_DEADLINES = 3
-"""A mail server may take its time."""
+"""apprise gets this multiple of the usual deadline, because mail servers can be slow."""
 ANSWER_BYTES_MAX = 4096
 
 T = TypeVar("T")
@@ -47,11 +47,11 @@ class OwnThreadResolver(AbstractResolver):
         ]
 
     async def close(self) -> None:
-        """It holds nothing."""
+        """Do nothing: the resolver holds no resources."""
 
 
 class NetworkSender:
-    """Each message has a connection of its own: one that lay idle for days may be dead."""
+    """Sends each message over a new connection, because a connection that was idle for days may be dead."""
 
     def __init__(self, clock: Clock, *, deadline_s: float = DEADLINE_S) -> None:
         self._clock, self._deadline_s = clock, deadline_s
@@ -66,7 +66,9 @@ class NetworkSender:
         return warning
 
     async def is_cut_off(self, notifier: Notifier) -> bool:
-        """Opens a connection and closes it. The way through a proxy, or of apprise, is unknown."""
+        """Whether a test connection finds no network path to the receiver. False with a proxy or apprise, where the path is
+        unknown.
+        """
         if notifier.type is NotifierType.APPRISE or {"http", "https"} & getproxies().keys():
             return False
         try:
@@ -95,7 +97,9 @@ class NetworkSender:
         return require_accepted(notifier.type, answer, endpoint, self._clock.now().wall)
 
     async def _by_apprise(self, notifier: Notifier, endpoint: NotifierEndpoint, message: Message) -> None:
-        """A thread cannot be stopped. While one hangs, no later message may overtake its message."""
+        """Send through apprise in a thread. A hung thread cannot be stopped, so later messages fail until it ends, to preserve
+        their order.
+        """
         if (last := self._threads.get(notifier.name)) is not None and not last.done():
             raise Unavailable("apprise still waits for the answer to an earlier message")
         self._threads[notifier.name] = start_thread(partial(send_by_apprise, endpoint.url, message))
@@ -108,7 +112,7 @@ def _tls(certificates: str) -> ssl.SSLContext:
 
 
 async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
-    """Raises a TargetError in words of our own: those of aiohttp hold the URL."""
+    """POST the request and return the response. Raises a reworded TargetError, because aiohttp's messages contain the URL."""
     host = urlsplit(request.url).hostname or ""
     tls = (
         await in_thread(lambda: _tls(read_certificates(ca_file))) if request.url.startswith("https") else True

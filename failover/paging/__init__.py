@@ -1,4 +1,5 @@
-"""From conditions to messages: which matters people are told of, the outbox, and the request for each kind of receiver.
+"""Turns conditions into notifications: chooses the alerts, tracks their delivery in the outbox, and builds each receiver's
+request.
 
-Pure: time comes in as an argument. `controller/notifications/` stores the outbox, and `notifiers/` sends.
+The code is pure, with time as an argument. `controller/notifications/` stores the outbox, and `notifiers/` sends.
 """

@@ -1,4 +1,7 @@
-"""Makes the messages of threads, heartbeats and tests, and writes a message as plain text."""
+"""Builds the messages for alerts, heartbeats and tests, and renders a message as plain text.
+
+A `Topic` is an alert, and a `Thread` is one occurrence of it, from firing to resolution.
+"""
 
 import re
 from dataclasses import replace
@@ -11,21 +14,21 @@ from failover.paging.outbox import Thread
 from failover.paging.topics import Topic
 
 REPEAT_S = 60.0
-"""Alertmanager forgets an alert that it does not hear again."""
+"""How often an open alert is resent to Alertmanager, which forgets alerts that are not repeated."""
 HEARTBEATS_MISSED = 3
 _AGE = re.compile(r" \d+ (?:s|min|h|d) ago\b")
-"""A title dates from the first message, so "was evacuated 4 s ago" is wrong in the last one."""
+"""Matches the age in a title such as "was evacuated 4 s ago", which is outdated by the time of the resolution."""
 
 
 def linking(fleet: Fleet, dashboard_url: str) -> Fleet:
-    """The fleet with the sender's own live page, unless it names one."""
+    """Return the fleet with the sending controller's `dashboard_url`, unless the policy sets one."""
     return replace(fleet, dashboard_url=dashboard_url) if dashboard_url and not fleet.dashboard_url else fleet
 
 
 def message_of(
     thread: Thread, event: MessageEvent, notifier: str, fleet: Fleet, latest: Topic | None = None
 ) -> Message:
-    """`latest`: the thread's topic as it is now."""
+    """Build a thread's message for one notifier. `latest`: the current state of the thread's alert."""
     topic = latest if latest is not None and thread.ended is None else thread.topic
     since = datetime.fromisoformat(thread.topic.since) if thread.topic.since else thread.began
     details, commands, delivery = topic.details, topic.commands, thread.at(notifier)

@@ -1,6 +1,6 @@
-"""The copy of the open pages in the fence ConfigMaps: what it holds, and what an outbox adopts from it (I45).
+"""Backs up the open pages in the clusters' fence ConfigMaps, and restores them into an outbox (I45).
 
-With it, a controller resolves pages that its store never got, or lost with a restored backup.
+The backup lets a controller resolve pages that its store never recorded, or lost when it was restored.
 """
 
 from collections.abc import Collection, Iterable
@@ -64,7 +64,7 @@ def keepers_of_pages(fleet: Fleet) -> list[ClusterName]:
 
 
 def page_copy_in(text: str) -> PageCopy | None:
-    """None for a text that is empty, damaged or edited."""
+    """Parse a backup of open pages. Return None if the text is empty, damaged or edited."""
     copy = decoded_copy(PageCopy, text)
     usable = copy is not None and all(
         one.severity in tuple(Severity) and (one.code != INCIDENT or one.regions) for one in copy.pages
@@ -115,9 +115,9 @@ def fitting(pages: Iterable[OpenPage], bytes_max: int = PAGES_BYTES_MAX) -> tupl
 
 
 def adopt(outbox: Outbox, pages: Iterable[OpenPage], notifiers: Collection[str]) -> Outbox:
-    """The outbox with the pages that it has never known. They end like any other thread, once their topic is gone.
+    """Return the outbox with the backed-up pages that are new to it. Like other threads, these end once their alert clears.
 
-    A page joins a thread that has its key, because one resolution ends both at the receiver.
+    A page is merged into a thread with the same key, because one resolution ends both at the receiver.
     """
     for page in sorted(pages, key=lambda one: one.began, reverse=True):
         found = _thread_of(page, notifiers)
@@ -132,7 +132,7 @@ def adopt(outbox: Outbox, pages: Iterable[OpenPage], notifiers: Collection[str])
 
 
 def _joined(own: Thread, found: Thread) -> Thread:
-    """Our thread, which also owes a resolution wherever the other one is open."""
+    """Return `own`, with a resolution also pending at every notifier where `found` is open."""
     for theirs in found.deliveries:
         ours = own.at(theirs.notifier)
         if ours is None:

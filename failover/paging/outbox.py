@@ -1,6 +1,7 @@
-"""The outbox: a thread for each topic that people are told of, and how far each notifier has got with it (I45).
+"""The outbox tracks the delivery of each alert to each notifier (I45).
 
-A notifier gets a thread's `firing` message until it has accepted it, and its `resolved` message only after that.
+A `Topic` is an alert, and a `Thread` is one occurrence of it, from firing to resolution. A thread's `firing` message is retried
+until the notifier accepts it. Only then is the `resolved` message sent.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -12,16 +13,18 @@ from failover.model.notifier import MessageEvent, Notifier
 from failover.paging.topics import INCIDENT, NEWS, Topic
 
 GIVE_UP_AFTER = timedelta(hours=24)
-"""From the end of a thread."""
+"""How long delivery is still attempted after a thread has ended."""
 ENDED_MAX = 500
 FINISHED_MAX = 500
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PageDelivery:
-    """One thread at one notifier. `refused`: why its receiver refused the last message for good. `instead_of`: the notifier
-    whose `otherwise` this one is. `unsure`: an attempt broke off, so its page may be open there.
-    `adopted`: only the copy in a cluster says that it has fired, and that copy may be outdated.
+    """The delivery state of one thread at one notifier.
+
+    `refused`: why the receiver permanently refused the last message. `instead_of`: the notifier for which this one is the
+    fallback (`otherwise`). `unsure`: an attempt was interrupted, so the page may be open at the receiver. `adopted`: only a
+    cluster's backup, which may be outdated, says that the page has fired.
     """
 
     notifier: str
@@ -35,7 +38,9 @@ class PageDelivery:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Thread:
-    """`topic`: as it was when the thread began. `calm_since`: since when its topic has been gone, whoever led meanwhile."""
+    """One occurrence of an alert. `topic`: the alert when the thread began. `calm_since`: when the alert cleared; survives leader
+    changes.
+    """
 
     topic: Topic
     began: datetime
@@ -55,8 +60,9 @@ class Thread:
         return replace(self, deliveries=tuple(sorted((*others, delivery), key=lambda one: one.notifier)))
 
     def owes(self, delivery: PageDelivery) -> MessageEvent | None:
-        """The next message for a notifier. A page that was refused for good is offered again only while the thread is open,
-        or may be open at the receiver.
+        """Return the next pending message for a notifier, if any.
+
+        A permanently refused page is retried only while the thread is open, or may be open at the receiver.
         """
         if not delivery.fired:
             return (
@@ -92,7 +98,7 @@ class Outbox:
         return [one.topic for one in self.threads if one.ended is None]
 
     def find(self, thread: Thread) -> Thread:
-        """The thread as it is now; as it was, if it is gone."""
+        """Return the current version of the thread, or the given version if the outbox has dropped it."""
         return next((one for one in self.threads if one.id == thread.id), thread)
 
     def with_thread(self, thread: Thread) -> "Outbox":
@@ -135,7 +141,9 @@ def _latest(*fingerprints: str) -> tuple[str, ...]:
 
 
 def wants(notifier: Notifier, topic: Topic) -> bool:
-    """Whether a topic passes the notifier's filters. No notifier is told of its own trouble. News go to all that take warnings."""
+    """Whether an alert passes the notifier's filters. No notifier gets alerts about itself. `NEWS` also goes to notifiers that
+    take warnings.
+    """
     concerned = not notifier.applications or not set(notifier.applications).isdisjoint(topic.applications)
     own = topic.code.startswith("notifier") and topic.subject == notifier.name
     severities = {topic.severity, "warn"} if topic.code in NEWS else {topic.severity}
@@ -143,7 +151,9 @@ def wants(notifier: Notifier, topic: Topic) -> bool:
 
 
 def note_calm(outbox: Outbox, holding: Collection[str], gone: Collection[str], now: datetime) -> Outbox:
-    """Notes since when the topics of open threads are `gone`. A thread whose key is in neither keeps its time."""
+    """Update `calm_since` of open threads: set it for alerts that are `gone`, and clear it for those still `holding`. Others keep
+    their time.
+    """
 
     def noted(thread: Thread) -> Thread:
         key, since = thread.topic.key, thread.calm_since
@@ -154,7 +164,7 @@ def note_calm(outbox: Outbox, holding: Collection[str], gone: Collection[str], n
 
 
 def calm_enough(outbox: Outbox, now: datetime) -> set[str]:
-    """The keys of open threads whose topic has been gone for its `ends_after_s`."""
+    """Return the keys of open threads whose alert has been clear for its `ends_after_s`."""
     return {
         one.topic.key
         for one in outbox.threads
@@ -251,7 +261,9 @@ def after_breaking_off(outbox: Outbox, sent: Thread, notifier: str) -> Outbox:
 
 
 def passed_on(outbox: Outbox, notifier: Notifier, only: Thread | None = None) -> Outbox:
-    """Gives the threads that a notifier has not taken to its `otherwise` as well. News are not passed on: that may be a pager."""
+    """Also route a notifier's undelivered threads to its fallback (`otherwise`). `NEWS` is excluded, because the fallback may be a
+    pager.
+    """
     for thread in outbox.threads if notifier.otherwise else ():
         own = thread.at(notifier.name)
         chosen = (only is None or only.id == thread.id) and thread.topic.code not in NEWS
@@ -284,7 +296,9 @@ def merged(base: Outbox, ours: Outbox, stored: Outbox, *, keep_open: bool) -> Ou
 
 
 def _one_open_for_each_key(threads: Sequence[Thread]) -> tuple[Thread, ...]:
-    """Two controllers may have begun the same thread while the store was away. The earlier one takes over the deliveries."""
+    """Merge open threads with the same key into the earliest. Two controllers may each have begun one while the store was
+    unreachable.
+    """
     first: dict[str, Thread] = {}
     for thread in (one for one in threads if one.ended is None):
         kept = first.get(thread.topic.key, thread)

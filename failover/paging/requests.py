@@ -204,7 +204,7 @@ def require_accepted(
 
 
 def _confirms(kind: NotifierType, answer: ReceiverAnswer) -> bool:
-    """A proxy's login page has status 200 too."""
+    """Whether the body is this receiver's confirmation. The status is not enough, because a proxy's login page also returns 200."""
     text = answer.body.strip()
     try:
         data = json.loads(text)
@@ -228,7 +228,7 @@ def _wait_s(header: str, now: datetime) -> float | None:
 
 
 def _quoted(body: bytes, endpoint: NotifierEndpoint) -> str:
-    """The beginning of an answer, unless it is a page or repeats a part of the secret or of the address."""
+    """Return the start of a response body for error messages, or "" if it is HTML or repeats part of the secret or the URL."""
     text = one_line(body.decode(errors="replace").strip(), QUOTED_MAX)
     parts = urlsplit(endpoint.url)
     login = (
