@@ -76,7 +76,7 @@ POLICY_VERBS = frozenset(
     }
 )
 VERBS_WITHOUT_READING = (OPERATOR_VERBS | POLICY_VERBS | {"name-release"}) - {"resume"}
-"""Commands that need no reading of the fleet. `resume` has to see the fences first (I28)."""
+"""Commands that need no inventory of the fleet. `resume` is excluded because it must see the fences first (I28)."""
 REPLICA_FIELDS = (
     "replicas_ready",
     "replicas_wanted",
@@ -111,7 +111,7 @@ def run_standalone(
 
 
 class StandaloneCommand:
-    """One command with a controller of its own. `run`: the run that it is about, "" before there is one."""
+    """Runs one command with a temporary controller. `run`: the id of the command's run, or "" before there is one."""
 
     def __init__(
         self, place: Place, route: api.Route[Any], request: api.Request, caller: Caller, after: int
@@ -167,7 +167,7 @@ class StandaloneCommand:
         )
 
     def _policy(self) -> tuple[Policy, LoadResult | None]:
-        """The policy in the files, and all else in them. Commands such as `pause` also work with the names of the last status."""
+        """Load the policy. If it is invalid, commands such as `pause` fall back on the names in the last status."""
         try:
             if self._confinement is not None:
                 with open_reader(self._place.state) as reader:
@@ -215,7 +215,7 @@ class StandaloneCommand:
             await controller.stop()
 
     async def _take_lease(self, controller: Controller) -> None:
-        """On etcd, only a whole lease of silence shows that a leader on another machine is gone. Raises Stop."""
+        """Take the lease. On etcd, a leader on another machine must first be silent for a whole lease period. Raises Stop."""
         context, shared = controller.context, controller.ports.shared_store is not None
         wait_s = context.policy.fleet.timing.lease_s + 2 if shared else 0.0
         until, told = context.now().mono + wait_s, False
@@ -307,7 +307,7 @@ async def _repeat(controller: Controller, every_s: float, what: Callable[[], Awa
 async def update_status(controller: Controller) -> None:
     """Read replicas and DNS records again after the run, and write them into the status.
 
-    Verdicts stay as the last controller gave them: one probe from here makes none (I3).
+    The last controller's verdicts stay, because a single probe from this machine cannot establish a verdict (I3).
     """
     context = controller.context
     epoch = context.leadership.epoch  # of the run: the leader may change during the look
@@ -351,11 +351,9 @@ async def _write_into_status(store: Store, seen: Status, epoch: Epoch) -> None:
 
 
 def last_known(status: dict[str, Any] | None) -> Policy:
-    """Makes a policy of the names in the last status, so that `pause` and `cordon` work while the policy files are invalid (I23).
+    """Build a policy from the last status, so that `pause` and `cordon` work while the policy files are invalid (I23).
 
-    It has only names: nothing can be planned, probed or changed with it.
-
-    The names of the last status as a policy, an empty one if there is no status.
+    The result has only names, so it cannot be used to plan, probe or change anything. It is empty if there is no status.
     """
     known = status or {}
     clusters = tuple(

@@ -1,4 +1,4 @@
-"""Asks a DNS provider: from this process, or for a remote client, which has no credentials, from the controller."""
+"""Sends a command's requests to a DNS provider: directly, or through the controller for a remote client, which has no credentials."""
 
 import asyncio
 import time
@@ -19,7 +19,7 @@ ZoneAnswer = dict[str, Any]
 def ask_zone(
     place: Place, route: Route[Q], request: Q, here: Callable[[Policy], Coroutine[Any, Any, ZoneAnswer]]
 ) -> ZoneAnswer:
-    """`here`: does what the route does. Raises Stop, PolicyError, UsageError, TargetError."""
+    """Call `route` remotely, or its equivalent `here` locally. Raises Stop, PolicyError, UsageError, TargetError."""
     if place.remote is not None:
         return command(place, route, request)
     return asyncio.run(here(policy_of(place).policy))

@@ -1,5 +1,5 @@
-"""Clock, loop, leadership, deciding, running, commands and the calendar: wires core and adapters together.
+"""The controller connects the core logic to the adapters: clock, main loop, leadership, decisions, runs, commands and schedules.
 
-Lives here: everything that happens over time. May not live here: an SDK, a rule (execution), a verdict (health) or a
-placement (planner). `assembly.py` wires the parts, for `run`, for commands without a controller and for the simulation.
+Everything that happens over time belongs here. SDKs do not, nor do rules (`execution`), verdicts (`health`) or placement
+(`planner`). `assembly.py` wires the parts for `run`, for commands without a controller and for the simulation.
 """

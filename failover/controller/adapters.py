@@ -41,7 +41,7 @@ class SilentTelemetry:
 
 @dataclass(slots=True, kw_only=True)
 class OpenPorts:
-    """Open ports and how to close them."""
+    """The open adapters (`ports`) to the store, clusters, zones and databases, with methods to update and close them."""
 
     ports: Ports
     prober: ProberSet
@@ -95,8 +95,9 @@ async def open_ports(
     pool: bool = False,
     name: str = "",
 ) -> OpenPorts:
-    """Open everything that a policy names. A cluster or zone that cannot be opened is reported and left out. Raises
-    StoreError. `name`: of this controller, instead of its host's: pods have the same in every cluster.
+    """Open the adapters for a policy. A cluster or zone that cannot be opened is reported and left out. Raises StoreError.
+
+    `name` identifies this controller in place of its host name, since pods have the same host name in every cluster.
     """
     clock = SystemClock()
     store = await open_store(state, clock)
@@ -160,7 +161,7 @@ def _unreadable_keys(policy: Policy) -> dict[ZoneName, str]:
 
 
 def _tell_closed(telemetry: Telemetry, at: datetime, problems: Mapping[ClusterName, str]) -> None:
-    """One event for each reason: many clusters may share a kubeconfig."""
+    """Report the clusters that cannot be opened, with one event per reason, since many may share a kubeconfig."""
     reasons: dict[str, list[ClusterName]] = {}
     for name, sentence in problems.items():
         reasons.setdefault(sentence.removeprefix(f"cluster {name}: "), []).append(name)

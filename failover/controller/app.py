@@ -1,4 +1,4 @@
-"""The controller: its start, its turn and its stop. `assembly.py` makes one."""
+"""The controller's startup, main loop and shutdown. `assembly.py` constructs the controller."""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Iterator
@@ -63,9 +63,9 @@ from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task
 
 ANSWER_S = 0.3
-"""For the answer to a detach or an attach to leave."""
+"""The time allowed for sending the response to a detach or attach before the controller stops."""
 DUTIES_PER_S = 200.0
-"""For how many applications a second the controller works out anew which clusters should serve them."""
+"""The rate, in applications per second, at which the controller recomputes which clusters should serve them."""
 Loop = Coroutine[None, None, None]
 
 
@@ -100,9 +100,9 @@ class Controller:
     pace: Pace
     alone: bool
     kept: KeptOrder | None = None
-    """The connections that vantages keep for a drill, as of the last turn."""
+    """The long-lived connections that vantages hold open for a drill, as of the last tick."""
     loaded: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set once it has read the journal, so that it could lead."""
+    """Set once the controller has read the journal and is able to lead."""
     _last: dict[str, float] = field(default_factory=dict)
     _tasks: list[asyncio.Task[None]] = field(default_factory=list)
 
@@ -160,7 +160,7 @@ class Controller:
         return self.inbox.receive(report, self.ports.clock.now())
 
     def hear_of_leader(self, vantage: VantageName) -> None:
-        """A vantage says that another controller acts."""
+        """Record that a vantage reports another controller as leader."""
         self.inbox.leader_seen[vantage] = self.context.now().mono
 
     def beat(self, cluster: ClusterName, boot_id: str, sequence: int) -> bool:
@@ -213,7 +213,7 @@ class Controller:
             yield self.fence_sweep.run()
 
     def standby_loops(self) -> Iterator[Loop]:
-        """Those by which it keeps up with the other controllers."""
+        """Yield the loops that keep this controller in sync with the other controllers."""
         standby = self.standby
         yield standby.follow_journal()
         if self._upkeep is not None:
@@ -228,7 +228,7 @@ class Controller:
         self.store_moved.set()
 
     async def run(self) -> None:
-        """Run until cancelled. A standby probes and judges too; only the leader acts."""
+        """Run until cancelled. A standby controller also probes and reaches verdicts; only the leader makes changes."""
         await self.load()
         self.in_force.start_observing()
         self._tasks.append(start_task(self.election.run, self.context.report_defect, restart=True))
@@ -275,7 +275,7 @@ class Controller:
     # -- one turn ------------------------------------------------------------------------------------------------------
 
     async def tick(self) -> None:
-        """One turn: take in observations, judge, decide, drive runs, publish."""
+        """Run one iteration: collect observations, reach verdicts, decide, advance runs and publish the status."""
         context = self.context
         try:
             await context.note_jump()

@@ -60,26 +60,26 @@ async def _same_targets(_: Policy) -> bool:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Host:
-    """The process around a controller. The defaults suit one without listeners, etcd or changing kubeconfigs."""
+    """Settings and hooks of the controller's process. The defaults assume no listeners, etcd or changing kubeconfigs."""
 
     source: PolicySource
     pace: Pace = Pace()  # noqa: RUF009 - it is frozen
     alone: bool = False
-    """It carries out one command, while no controller runs."""
+    """The controller exists for just one command, while no regular controller runs."""
     vantage: str = ""
-    """Which of several vantages with `controller: true` it is."""
+    """This controller's vantage, if several have `controller: true`."""
     place: str = ""
-    """Its name among its peers if it has no `vantage`; the same after a restart."""
+    """The controller's name among its peers if it has no `vantage`. Stable across restarts."""
     dashboard_url: str = ""
-    """Its live page, for a Fleet that names none."""
+    """The URL of this controller's live page, used if the Fleet names none."""
     detached: bool = False
-    """Its store was detached from etcd."""
+    """The controller's store was detached from etcd."""
     way_back: WayBack | None = None
     make_store: MakeStore | None = None
     open_targets: OpenTargets = _same_targets
     listener_causes: Callable[[datetime], Iterable[Cause]] = lambda now: ()
     validate: Callable[[], Awaitable[str]] | None = None
-    """In place of the live check of a drill."""
+    """Replaces a drill's live validation, if set."""
     on_observation: Callable[[Observation], None] = lambda observation: None
     """Gets each observation of the controller's own vantage, and those of the other controllers, maybe repeatedly."""
 

@@ -1,4 +1,4 @@
-"""What the controller decides by itself: the answer to an outage (`loop.py`), and the jobs that `jobs.py` runs.
+"""Automatic decisions: the response to an outage (`loop.py`), and the jobs that `jobs.py` runs.
 
-Nothing here changes a cluster or a zone. It opens runs, and `controller/runs/` carries them out.
+This package changes no cluster or zone itself. It opens runs, which `controller/runs/` carries out.
 """

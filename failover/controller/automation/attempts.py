@@ -1,4 +1,4 @@
-"""Decides when a job of automation may try the same work again."""
+"""Exponential backoff for automation's jobs: decides when a job may retry the same work."""
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass

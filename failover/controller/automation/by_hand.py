@@ -1,4 +1,4 @@
-"""Tells a person what to type when automation leaves a loss to them, and what it would do in numbers."""
+"""When automation leaves an outage to a person, suggests the `evacuate` command and counts the changes it would make."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -12,7 +12,7 @@ LEFT_TO_PEOPLE = ("frozen", "regions-at-once", "rate", "overloaded")
 
 
 def with_command(refusals: Iterable[Refusal], plan: Plan) -> tuple[Refusal, ...]:
-    """The refusals; the first that leaves the loss to a person also names the command and its effect."""
+    """Return the refusals, adding the manual command and its effect to the first refusal in `LEFT_TO_PEOPLE`."""
     found = list(dict.fromkeys(refusals))
     codes = [item.code for item in found]
     first = next((number for number, code in enumerate(codes) if code in LEFT_TO_PEOPLE), None)

@@ -1,4 +1,4 @@
-"""Stops a database's old writer as soon as it is reachable, and journals when it has become a standby database."""
+"""Fences a database's old primary (`deposed` writer) once it is reachable, and journals when it has become a standby database."""
 
 from collections.abc import Hashable, Iterable
 from functools import partial
@@ -17,7 +17,7 @@ OldWriter = tuple[Situation, ClusterName]
 
 
 class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
-    """A fence that the guards refuse is tried on every tick. Only one that was sent in vain is followed by a pause."""
+    """Fences old primaries. Retries on every tick if the guards refuse, and backs off only after an unsuccessful run."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_run=(5.0, 300.0)))

@@ -1,7 +1,7 @@
-"""Plans automation's repairs of DNS records.
+"""Plans automatic repairs of DNS records.
 
-In zones with `repair: true`, while no outage is handled, it repairs what differs from what runs wrote. In every zone it switches
-members off again that somebody has switched on during an open move.
+In zones with `repair: true`, drift from the records that runs wrote is corrected while no outage is being handled. In every
+zone, a routing record (`member`) is switched off again if somebody enabled it while its cluster awaits failback.
 """
 
 from collections.abc import Sequence
@@ -22,11 +22,13 @@ from failover.planner import plan as make_plan
 MEND_EVERY_S = 30.0
 """Least time between two checks of a zone: somebody who edits it by hand must be able to see that a repair undid the edit."""
 SWITCHED_ON_S = 5.0
-"""How long such a member is seen before that: its page is sent first, and `terraform apply` changes one record at a time."""
+"""The delay before a re-enabled routing record is repaired: the page goes first, and `terraform apply` changes one record at a
+time.
+"""
 
 
 class _Repair(AutomationJob[ZoneName]):
-    """What both repairs share."""
+    """The base class of both DNS repair jobs."""
 
     members_only: bool
     reason: str
@@ -93,7 +95,7 @@ class RoutingRecordRepair(_Repair):
         self._seen_since: dict[ZoneName, float] = {}
 
     def due(self) -> ZoneName | None:
-        """The next zone in which a cluster that was moved away from has had a weight for a while."""
+        """Return the next zone in which a cluster that awaits failback has had a nonzero weight for `SWITCHED_ON_S`."""
         context, now = self.context, self.context.now().mono
         away = context.history.away
         zones = context.observed.zones_since_changes() if away else {}

@@ -1,4 +1,4 @@
-"""Finds the regions that clients should leave because they fail again and again, though no outage there is ever confirmed."""
+"""Finds flapping regions, whose traffic should move although no single failure lasts long enough to be confirmed."""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
@@ -8,12 +8,12 @@ from failover.model.policy import Fleet
 from failover.model.verdict import IntermittentFailure, Judgement
 
 RECONSIDER_S = 10.0
-"""Such a failure may last for hours after its clients have left: it must not keep automation busy."""
+"""The interval between decisions on a flapping region, which may flap for hours after its traffic has moved."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailingRegion:
-    """Clusters of one region that fail intermittently. `percent`: of their requests, in tens, where they fail least."""
+    """A region's intermittently failing clusters. `percent`: their lowest request failure rate, rounded down to tens."""
 
     region: RegionName
     clusters: tuple[ClusterName, ...]
@@ -37,7 +37,7 @@ def failing_regions(
 
 
 def fails_now(judgement: Judgement, fleet: Fleet, clusters: Sequence[ClusterName], now_mono: float) -> bool:
-    """Whether a quorum saw each of these clusters fail within the evidence limit: clients stay where it has just recovered."""
+    """Whether a quorum saw each cluster fail within the evidence age limit. A cluster that just recovered keeps its traffic."""
     since = now_mono - fleet.timing.evidence_max_age_s
     found = [judgement.intermittent_at(name) for name in clusters]
     return all(

@@ -29,7 +29,7 @@ class Proposal:
 
     plan: Plan
     snapshot: Snapshot | None
-    """What the plan was made from. None for a fence or a suspension, which no application's mode or run may hold up."""
+    """The plan's input. None for fencing or a suspension, which must not wait for an application's mode or run."""
     reason: str = ""
     cited: tuple[str, ...] | None = None
     """The evidence for the journal. By default, the verdicts on the plan's source clusters."""
@@ -39,7 +39,7 @@ class AutomationJob(ABC, Generic[Work]):
     """One kind of run that automation opens, such as the repair of a zone. `Work` is what one run is about, such as that zone."""
 
     starts_at_once = True
-    """If not, the run starts with the next tick, after the status has shown its cause."""
+    """If False, the run starts with the next tick, after the status has shown its cause."""
 
     def __init__(self, context: Context, attempts: Attempts) -> None:
         self.context, self.attempts = context, attempts
@@ -88,7 +88,7 @@ class JobRunner:
         return [partial(self._attempt, job, work)]
 
     def start(self, due: Sequence[DueWork]) -> None:
-        """Do these one after the other."""
+        """Run the due work sequentially, in the background task."""
         if due:
             self._task = start_task(partial(_in_turn, due), self._context.report_defect)
 

@@ -41,13 +41,13 @@ from failover.planner import widen
 DNS_FIRST_S = 1.0
 """The longest time after a verdict for which the status, and so the page, waits for the DNS changes."""
 REST_FACTOR, REST_MAX_S = 20.0, 5.0
-"""While a run answers an outage, the next plan for it waits this many times as long as the last one took: planning stalls the run."""
+"""While a run handles an outage, replanning waits this multiple of the last planning time, because planning stalls the run."""
 
 
 class AutomationLoop:
-    """Decides for automation, one decision at a time. The controller's tick starts it and does not wait.
+    """Makes automation's decisions, one at a time. The controller's tick starts a decision without waiting for it.
 
-    Old writers and CronJobs that are due twice have a runner each, so that no plan for an outage holds them up.
+    Fencing old primaries and suspending duplicate CronJobs have a runner each, so that outage planning cannot delay them.
     """
 
     def __init__(self, context: Context, pace: Pace, on_opened: Callable[[], None]) -> None:
@@ -119,7 +119,7 @@ class AutomationLoop:
             await runner.stop()
 
     def _aborts(self, find: Callable[[], Iterator[tuple[str, Entry]]]) -> list[DueWork]:
-        """Journals the abort requests that `find` still gives when their turn comes."""
+        """Return work that calls `find` again when it runs, and journals the abort requests that still apply."""
 
         async def abort() -> None:
             if entries := list(find()):
@@ -265,9 +265,9 @@ class AutomationLoop:
         )
 
     async def _widen(self, run: Run, case: Outage, plan: Plan, snapshot: Snapshot) -> tuple[Refusal, ...]:
-        """Add clusters of the region to an unfinished run, or turn a steering into an evacuation; never the opposite.
+        """Add more of the region's clusters to an unfinished run, or turn a steering into an evacuation; never the reverse.
 
-        Returns why it must not happen now.
+        Returns the refusals, if the guards prevent this now.
         """
         if case.failing_percent < 100 or any(
             part.database and part.database.way for part in run.plan.applications
@@ -310,9 +310,9 @@ def _waiting_for_room(plan: Plan) -> Iterator[Refusal]:
 
 
 def withdrawals(context: Context) -> Iterator[tuple[str, Entry]]:
-    """Aborts automation's runs that wait for approval when their clusters serve again: nobody could approve them, and they block a failback.
+    """Yield (run id, abort request) for each automatic run that awaits approval although its clusters serve again.
 
-    An abort request for each such run, with the run's id.
+    Such a run could no longer be approved, and would block a failback.
     """
     for run in context.open_runs():
         waits = run.state is RunState.AWAITING_APPROVAL and run.actor == AUTOMATION

@@ -1,4 +1,7 @@
-"""Reads the DNS zones for an outage and plans its answer: in the last moments of the confirmation, so that clients wait for neither."""
+"""Reads the affected DNS zones and plans the response to an outage.
+
+Both start just before the outage is confirmed, so that neither delays the failover. A `preparation` is a pre-scaling run.
+"""
 
 from dataclasses import dataclass
 from functools import partial
@@ -19,15 +22,15 @@ from failover.planner.moves.early_plan import EarlyPlan
 
 CATCH_UP_S = 2.0
 BUSY_S = 0.1
-"""How long a plan waits for the inventories of clusters that a preparation is changing."""
+"""How long a plan waits for the inventories of clusters that are being pre-scaled."""
 LEAD_S = 1.3
 """The time for planning before the verdict."""
 EARLY_WORKLOADS_MAX = 500
-"""A larger plan takes longer than `LEAD_S`."""
+"""Above this many workloads there is no early plan, because planning would take longer than `LEAD_S`."""
 LATE_S = 1.5
 """If the verdict comes later than expected by more than this, the controller plans again."""
 ZONE_FRESH_S = 0.3
-"""A reading of a zone that ended longer before the verdict is repeated: a DNS change fails if the plan has missed an edit of its record."""
+"""A zone read longer than this before the verdict is read again: a DNS change fails if the plan missed an edit of its record."""
 
 
 @dataclass(slots=True)
@@ -54,7 +57,7 @@ class OutagePlanner:
         self.planning_s = 0.0
 
     def look_ahead(self) -> list[DueWork]:
-        """Once a confirmation is nearly over: returns the planning, and starts to read the zones so that this ends with the verdict."""
+        """Near the end of a confirmation, return the early planning work and time the zone reads to finish with the verdict."""
         context, start = self._context, self._recent_head_start()
         outage, left_s = next_outage(context.judgement, context.policy.fleet) or (None, inf)
         if outage is None or left_s > self._lead_s:
@@ -74,7 +77,7 @@ class OutagePlanner:
         return [partial(self._plan_early, start, outage)]
 
     def _may_plan_early(self) -> bool:
-        """False if the decision might have to wait for the early plan, or if a preparation's next change would outdate it."""
+        """False if the decision might have to wait for the early plan, or if the next pre-scaling change would outdate it."""
         context = self._context
         return not (
             sum(len(application.workloads) for application in context.policy.applications)
@@ -158,9 +161,10 @@ class OutagePlanner:
         )
 
     async def _plan(self, outage: Outage) -> EarlyPlan:
-        """Waits for no API server that is busy with a preparation, and counts on what that has sent.
+        """Plan without waiting for API servers that are busy pre-scaling, and assume that the changes already sent take effect.
 
-        The exception is a cluster in which the preparation has created a workload: no replicas can be planned there until it was read.
+        The exception is a cluster where pre-scaling created a workload: replicas can be planned there only after a new
+        inventory.
         """
         context = self._context
         within_s = BUSY_S if context.history.preparations else CATCH_UP_S
