@@ -1,5 +1,5 @@
-"""Guards over the evidence for a plan: verdicts are confirmed by a quorum, without dissent, recent, and other regions are
-alive.
+"""Guards that check the evidence for a plan: verdicts must be recent and confirmed by a quorum without dissent, and the other
+regions must be alive.
 """
 
 from collections.abc import Iterator
@@ -20,7 +20,7 @@ from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.verdict import Evidence, IntermittentFailure, SignalView, Verdict, VerdictKind, Vote
 
 LATELY_S = 120.0
-"""An intermittent failure has breaks: its latest failure may be this old."""
+"""The maximum age of a flapping cluster's latest failure."""
 DOWN_NAMED = 3
 
 WORDS = {
@@ -73,8 +73,8 @@ def evidence_for(plan: Plan, situation: GuardContext) -> Iterator[Evidence]:
 
 
 def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """Refusals of moving clients away from clusters that serve now and then: a quorum saw them fail for much of ten minutes and
-    lately, no vantage outside sees them serve well, the other regions are alive, and none of them was moved away from.
+    """Refusals of moving traffic off flapping clusters. A quorum must have seen them fail for much of ten minutes and recently, no
+    outside vantage may see them serve well, and the other regions must be alive and not evacuated.
     """
     fleet = situation.policy.fleet
     for name in plan.sources:
@@ -266,7 +266,7 @@ def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def no_longer_failing(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """Refuses to remove replicas that were prepared for clusters that still fail, or fail again."""
+    """Refuses to remove pre-scaled replicas while the clusters that they would replace are failing."""
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
         if verdict is not None and verdict.kind.no_longer_serves:
@@ -293,9 +293,9 @@ def stable_from(verdict: Verdict, stable_s: float) -> datetime:
 def application_returned(
     application: ApplicationName, plan: Plan, situation: GuardContext, *, waits: bool = True
 ) -> Iterator[Refusal]:
-    """The same for an application with probes of its own: it must have been healthy there for as long (I26).
+    """Like `returned`, for an application with its own probe, which must have been healthy there for as long (I26).
 
-    Its probe does not count in a cluster where the failback starts a workload, as after a drain, or leaves no replica, as in a standby.
+    The probe is ignored where the failback starts a workload, as after a drain, or leaves no replica, as in a standby cluster.
     """
     rows = [row for part in plan.applications if part.application == application for row in part.placements]
     stopped = {row.cluster for row in rows if row.after and not row.before}

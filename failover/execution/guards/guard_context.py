@@ -1,4 +1,4 @@
-"""What the guards know besides the plan and the run: policy, verdicts, leadership, history. A frozen value, built for each check."""
+"""The guards' input besides the plan and run: policy, verdicts, leadership and history. Immutable, and built for each check."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -23,9 +23,9 @@ ReadyReplicas = Mapping[tuple[ClusterName, WorkloadRef], int | str]
 
 @dataclass(frozen=True, slots=True)
 class ReadinessReading:
-    """Ready replicas in the clusters that stay, read right before a removal; valid until `good_until` (monotonic seconds).
+    """Ready replicas in the remaining clusters, read just before a removal; valid until `good_until` (monotonic seconds).
 
-    `answered`: why clients may still reach the cluster of the removal, although its member of a steered name should get none.
+    `answered`: why clients may still reach the cluster being scaled down, although its routing record is disabled.
     """
 
     ready: ReadyReplicas
@@ -34,7 +34,7 @@ class ReadinessReading:
     clients: Clients | None = None
     """The application's record sets; None if nothing was read."""
     needs: Mapping[WorkloadRef, Need] = field(default_factory=dict)
-    """Of its workloads, without single writers."""
+    """The demand of each workload, except single writers."""
     last_ready: Mapping[tuple[ClusterName, WorkloadRef], int] = field(default_factory=dict)
     """Ready replicas by the latest inventories, also in the clusters that lose clients."""
 
@@ -89,7 +89,7 @@ class GuardContext:
         return next((entry.region for entry in self.policy.fleet.clusters if entry.name == cluster), "")
 
     def sending(self, target: str) -> "GuardContext":
-        """As it is once a change that was just permitted is on its way to a target (I12)."""
+        """A copy that counts one more change to `target` against the rate limit (I12)."""
         return replace(
             self,
             sent_last_second={**self.sent_last_second, target: self.sent_last_second.get(target, 0) + 1},

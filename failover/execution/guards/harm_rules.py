@@ -18,7 +18,7 @@ from failover.planner.clients.worse_off import ServedShares
 
 
 def may_harm(plan: Plan, changes: Iterable[RecordChange], situation: GuardContext) -> bool:
-    """Whether the answer to a loss does more than take out addresses that do not answer, which needs no comparison."""
+    """Whether an outage response needs this check. Merely removing unreachable addresses does not."""
     if not plan.run_kind.answers_loss:
         return False
     return any(situation.probes.answers(name) for name in plan.sources) or any(
@@ -59,9 +59,9 @@ def harm_refusal(
 
 
 def _is_out_of_date(refusal: Refusal, application: Application, run: Run, situation: GuardContext) -> bool:
-    """Whether the answer to a loss ends instead of waiting: its run would keep the application from the answer to another loss.
+    """Whether an outage run should end instead of waiting, because it would block the response to another outage.
 
-    That is so once a cluster that would gain clients is down, or the source of an automatic run serves again.
+    True once a cluster that would gain clients is down, or the source of an automatic run serves again.
     """
     if not run.plan.run_kind.answers_loss:
         return False

@@ -1,4 +1,6 @@
-"""Guards for one change of a Kubernetes object: only what is ours, and nothing is deleted but by a person's word."""
+"""Guards for one change of a Kubernetes object: failover changes only objects that it manages, and deletes only on a person's
+command.
+"""
 
 from collections.abc import Iterator
 
@@ -38,7 +40,7 @@ def object_refusals(change: ObjectChange, run: Run, situation: GuardContext) -> 
 
 
 def cron_job_refusals(change: CronJobChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    """A suspension waits for no verdict: the CronJob has just answered."""
+    """Refusals of a CronJob change. Suspending needs no verdict, because the CronJob was just read successfully."""
     if not change.suspend:
         yield from control_plane(change.cluster, run, situation)
     if change.object not in situation.owned_objects.get(change.cluster, {}):
@@ -58,7 +60,9 @@ def _row(change: ObjectChange, situation: GuardContext) -> OwnedObject | None:
 
 
 def _removal_refusals(change: ObjectChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    """An object goes if it is ours, and if a person has ordered exactly this, now or while the cluster could not be asked."""
+    """Refuses a removal unless failover manages the object and a person ordered exactly this, now or while the cluster was
+    unreachable.
+    """
     cluster, row = ClusterName(change.cluster), _row(change, situation)
     if row is None:
         sentence = f"{change.object} in {cluster} does not belong to failover, and is left alone"

@@ -1,7 +1,7 @@
-"""Finds the losses that are open (I8): regions that runs moved away from and that are not healthy again.
+"""Finds ongoing outages, called "open losses" (I8): regions that runs moved away from and that are not yet healthy again.
 
-One region's loss is one event, however many runs it takes. It ends when the region is healthy and not held down, also if nothing
-has been failed back.
+A region's outage counts once, however many runs it takes. The outage ends when the region is healthy and not held down, even
+before failback.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -30,7 +30,7 @@ class OpenLoss:
 
 
 def open_losses(history: Iterable[RunSummary], situation: GuardContext) -> tuple[OpenLoss, ...]:
-    """The open losses by name of the region. A region with an unfinished run is lost, whatever its verdicts say."""
+    """The ongoing outages, sorted by region. A region with an unfinished run is included whatever its verdicts."""
     found: dict[str, list[RunSummary]] = {}
     verdicts = _by_region(situation)
     for item in displacing(history, situation.policy):
@@ -41,9 +41,9 @@ def open_losses(history: Iterable[RunSummary], situation: GuardContext) -> tuple
 
 
 def is_rest_of_an_order(part: ApplicationPlan, plan: Plan, situation: GuardContext) -> bool:
-    """Whether only record sets are left to change of what a person ordered for this same loss.
+    """Whether the plan only completes the DNS changes that a person ordered for this outage.
 
-    A DNS service may have been away then. Its return needs no second order, whatever the application's mode.
+    The DNS provider may have been unreachable then. Finishing needs no second command, whatever the application's mode.
     """
     if not part.records or part.sheds or any(row.before != row.after for row in part.placements):
         return False
@@ -76,9 +76,9 @@ def lost_regions(situation: GuardContext) -> set[str]:
 
 
 def evacuated_regions(history: Iterable[RunSummary], policy: Policy) -> frozenset[RegionName]:
-    """Regions that finished runs have moved away from, and that have not got everything back: their failure is no news (I6).
+    """Regions that finished runs moved away from and that await failback, so their failure is not a new event (I6).
 
-    An aborted drain has left clients there.
+    An aborted drain does not count, because clients are still there.
     """
     return frozenset(
         region

@@ -1,7 +1,7 @@
-"""Which DNS names are ours: those that a change of ours created, changed or adopted, according to the journal (I14).
+"""Determines which DNS names failover manages: those that the journal shows it created, changed or adopted (I14).
 
-The fence record alone does not tell: it names the last writer for an application, not the names that were written. A name
-that already exists in the zone when a policy adds it must be adopted first.
+The fence record is not enough, because it identifies an application's last writer but not the names written. A DNS name that
+already exists when the policy adds it must be adopted first.
 """
 
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ from failover.model.steps import ChangeRecordsStep
 
 
 def owned_by(run: Run, event: EffectRecorded) -> frozenset[OwnedName]:
-    """The names that become ours by one effect of a run."""
+    """The DNS names that become managed through one applied change."""
     step = run.plan.by_id.get(event.step)
     if (
         not isinstance(step, ChangeRecordsStep)
@@ -32,7 +32,7 @@ def not_ours(
     fence: FenceRecord | None,
     owned: frozenset[OwnedName],
 ) -> tuple[str, ...]:
-    """Existing record sets in a change that are not ours, in words. New names and steered ones are always allowed."""
+    """The labels of existing, unmanaged record sets in a change. New and steered DNS names are always allowed."""
     return tuple(
         item.after.label
         for item in changes

@@ -54,7 +54,7 @@ RULES_ASKED = (
     "add-before-remove", "capacity-floor", "shed", "single-writer", "not-ours", "conflict", "absence", "data", "never-empty", "own-names", "unknown-endpoint", "dead-endpoint",
     "serving-member", "still-answered",
 )  # fmt: skip
-"""What `grant` asks of a change (those that do not concern its kind have nothing to say)."""
+"""The rules that `grant` checks. Rules for other kinds of change pass trivially."""
 RULES_OF_A_ROLE = ("one-writer", "writer-answers", "copy-behind", "discard")
 """The further rules that a change of a database's role must pass."""
 RULES_OF_A_FENCE = ("lease", "epoch", "journal", "doubt", "off-plan")
@@ -167,7 +167,9 @@ def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Ref
 
 
 def _waits_for_no_verdict(run: Run, cluster: str) -> bool:
-    """A database's member, or a CronJob that must be suspended, has just answered there."""
+    """Whether the run changes a database member or suspends a CronJob in this cluster. Either has just responded, so no verdict is
+    needed.
+    """
     urgent = (
         one
         for one in run.plan.steps

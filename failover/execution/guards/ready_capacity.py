@@ -1,6 +1,6 @@
-"""Checks right before clients or replicas are removed that the replicas which are ready now serve the clients.
+"""Checks, just before traffic or replicas are removed, that the currently ready replicas can serve the clients.
 
-The plan passed the same check, but a cluster may have failed since (I9, I10). Record sets and demand are those of the present.
+The plan passed the same check, but a cluster may have failed since (I9, I10). The check uses current record sets and demand.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -84,7 +84,9 @@ def _below_floor(
     situation: GuardContext,
     without: str,
 ) -> Refusal:
-    """After a loss, a plan whose replicas are all ready and too few is stale: the next plan helps clients, and no wait does."""
+    """The refusal for too few replicas. In an outage it is `stale-plan` if all planned replicas are ready, since only a new plan
+    can help.
+    """
     gone = sorted({row.cluster for row in rows if not _serves(row.cluster, application, situation)})
     silent = {
         row.cluster: why for row in rows if (why := _unknown(row, situation)) and row.cluster not in gone

@@ -1,4 +1,4 @@
-"""Guards for one change of DNS record sets: only our names, never empty, no dead cluster added, no serving cluster removed."""
+"""Guards for one DNS change: only managed DNS names, no empty record set, no dead cluster added, no serving cluster removed."""
 
 from collections.abc import Iterator
 
@@ -25,7 +25,7 @@ from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.moves.intermittent import with_floor_for_partial_outage
 
 CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
-"""Runs that bring names to their intended content."""
+"""Kinds of run that bring DNS records to their desired state."""
 
 
 def needs_ready_replicas(plan: Plan) -> bool:
@@ -64,7 +64,7 @@ def record_refusals(
 
 
 def _writer_name(change: ZoneChange, database: Database, situation: GuardContext) -> Iterator[Refusal]:
-    """A database's name goes from one member's host to that of the present writer."""
+    """Refuses any change to a database's DNS name except from a member's host to the current writer's."""
     state = situation.databases.get(database.name)
     writer, dns = state.writer if state is not None else None, database.dns
     for item in change.changes:
@@ -270,10 +270,10 @@ def _may_leave(
 ) -> bool:
     """Whether the run may remove this cluster's address.
 
-    Every run: a cluster outside the region of the writer that the application is beside.
-    Evacuation, steering, drain: its sources. Rebalance, failback, deploy, sync: clusters left without replicas. The last three also:
-    the cluster that is being replaced in a name that publishes one. Deploy and sync also: those that do not serve, or are not listed.
-    Sync also: those that have no capacity for a third or more of their baseline replicas.
+    Any run may remove a cluster outside the writer's region, with `beside`. An evacuation, steering or drain may remove its
+    sources. A rebalance, failback, deploy or sync may remove clusters left without replicas. The last three may also replace
+    the cluster of a DNS name that publishes only one. A deploy or sync may remove failing or unlisted clusters. A sync may
+    remove clusters that lack capacity for a third or more of their baseline replicas.
     """
     kind = run.plan.run_kind
     state = situation.databases.get(application.beside) if application.beside is not None else None
@@ -313,8 +313,8 @@ def _stays_far_below_baseline(entry: ClusterEntry, application: Application, run
 
 
 def _serves_nobody(entry: ClusterEntry, application: Application, run: Run, situation: GuardContext) -> bool:
-    """Whether the plan found no ready replica there of all workloads, or of one that stays with the others. It does not look at
-    a cluster outside its own policy's placement.
+    """Whether the plan found no ready workload in this cluster or, with `together`, any workload not ready. A plan says nothing
+    about clusters outside its own policy's placement.
     """
     looked = any(
         row.cluster == entry.name
