@@ -1,4 +1,4 @@
-"""Corrects a reading of a cluster's objects by the objects that an incident has created since."""
+"""Corrects a cluster's object inventory for objects that a failover has created since the inventory was read."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -10,7 +10,7 @@ from failover.model.objects import ClusterObjects, ObjectRef
 def without_created(
     seen: ClusterObjects, created: Mapping[tuple[ClusterName, ObjectRef], float]
 ) -> ClusterObjects:
-    """The reading, without the missing objects that were `created` after it: another run would create them again."""
+    """Returns the inventory without "missing" entries for objects `created` later, so that no other run creates them again."""
     since = {
         ref
         for (cluster, ref), at in created.items()

@@ -1,4 +1,4 @@
-"""Adds to an inventory the CronJobs that are due in one cluster of the fleet."""
+"""Adds to an inventory the state of the CronJobs that must run in only one cluster of the fleet."""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -17,7 +17,7 @@ from failover.model.time import Now
 async def with_cron_jobs(
     cluster: Cluster, seen: ClusterInventory, refs: Iterable[ObjectRef]
 ) -> ClusterInventory:
-    """One that failover may not read, or whose kind the cluster lacks, stays unknown. Raises TargetError."""
+    """Adds the CronJobs' states. A state stays unknown if reading is forbidden or the cluster lacks the kind. Raises TargetError."""
     states = []
     for ref in refs:
         with suppress(Forbidden, NoSuchPath):
@@ -26,7 +26,7 @@ async def with_cron_jobs(
 
 
 def forget_outdated(inventories: dict[ClusterName, ClusterInventory], runs: Iterable[Run], now: Now) -> None:
-    """A new leader may have read a CronJob before the last one changed it. It is unknown until it is read again."""
+    """Drops CronJob states that a new leader read before the previous leader changed them. They are unknown until read again."""
     for run in runs:
         for step in (one for one in run.plan.steps if isinstance(one, CronJobStep)):
             seen, progress = inventories.get(step.cluster), run.steps[step.id]

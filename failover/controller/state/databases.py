@@ -1,4 +1,8 @@
-"""Looks at every member of every database, in each controller: a standby has its own samples when the leader dies with the writer."""
+"""Polls the role and replication position of every database member.
+
+Every controller polls, so a standby controller has its own samples if the leader is lost together with the primary. In names, a
+`look` is one poll, the `writer` is the primary and a `copy` is a standby database.
+"""
 
 import asyncio
 import json
@@ -28,15 +32,15 @@ from failover.supervision import cancel_and_wait, start_task
 
 DATABASES_KEY = "databases"
 PROOF_LOOKS, PROOF_PAUSE_S = 4, 0.5
-"""A command that has just begun to look needs several answers to see that a copy follows."""
+"""A command that has just started polling needs several answers to see that a standby database replicates."""
 COPY_AFTER_S = 0.6
-"""Time for the writer's answer to arrive, and for its log to be replayed in another region."""
+"""Time for the primary's answer to arrive, and for its log to be replayed in another region."""
 NOT_ASKED = "it has not answered since this controller started"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedDatabases:
-    """The store's document: the last answers and times, without the samples. `mono`: the writer's monotonic second at `at`."""
+    """The stored form of the last answers and times, without the samples. `mono`: the saving controller's monotonic time at `at`."""
 
     at: datetime
     mono: float
@@ -60,7 +64,7 @@ class DatabaseWatch:
         self._identities: dict[DatabaseName, tuple[Database, str]] = {}
 
     def keep_up(self) -> None:
-        """Starts to look at the members that the policy has gained, and stops for those that it has lost."""
+        """Starts polling the database members that were added to the policy, and stops polling the removed ones."""
         databases = self._policy().databases
         if databases is self._followed:
             return
@@ -81,7 +85,11 @@ class DatabaseWatch:
         self._tasks, self._followed = {}, None
 
     async def _keep_looking(self, name: DatabaseName, cluster: ClusterName, turn_s: float) -> None:
-        """`turn_s`: databases take turns. All at once they would queue for connections, which then close until the next round."""
+        """Polls one database member forever.
+
+        `turn_s` staggers the databases. Simultaneous polls would queue for connections, which would then close before the next
+        round.
+        """
         clock = self._ports.clock
         if turn_s:
             await clock.sleep(turn_s)
@@ -91,7 +99,9 @@ class DatabaseWatch:
             await clock.sleep(max(0.05, self._next_look(name, cluster, began) - clock.now().mono))
 
     def _next_look(self, name: DatabaseName, cluster: ClusterName, began_mono: float) -> float:
-        """A copy is asked shortly after the writer, so that a sample counts for it in the same round."""
+        """Returns the next poll time. A standby database is polled just after the primary, so the primary's sample counts in the
+        same round.
+        """
         _, seen = self._seen.get(name, ("", Replication()))
         due = began_mono + LOOK_EVERY_S
         if seen.wrote_mono is None or seen.writer == cluster:
@@ -131,7 +141,7 @@ class DatabaseWatch:
         return self._of(database).member(cluster)
 
     async def look_at_all(self, database: Database, *, silent_too: bool) -> None:
-        """`silent_too`: also waits for the members whose last look has failed."""
+        """Polls the database's members. `silent_too`: also wait for those whose last poll failed."""
         seen = self._of(database)
         names = [one for one in database.clusters if silent_too or seen.member(one).error in ("", NOT_ASKED)]
         await asyncio.gather(
@@ -139,7 +149,7 @@ class DatabaseWatch:
         )
 
     async def refresh(self) -> None:
-        """Before a person's plan."""
+        """Polls all databases before planning a person's command."""
 
         async def until_proven(database: Database) -> None:
             await self.look_at_all(database, silent_too=not self._tasks)
@@ -169,7 +179,7 @@ class DatabaseWatch:
         return self._records().get(name) or WriterRecord(database=name)
 
     def _identity(self, database: Database) -> str:
-        """Answers of other members say nothing about these."""
+        """Returns a digest of the driver and the database members. Earlier answers are discarded when the digest changes."""
         known = self._identities.get(database.name)
         if known is None or known[0] is not database:
             members = sorted((one.cluster, one.namespace, one.name, one.region) for one in database.members)
@@ -186,7 +196,7 @@ class DatabaseWatch:
     # -- across a restart ------------------------------------------------------------------------------------------------
 
     def dump(self, now: Now) -> str:
-        """ "" if there is nothing to keep."""
+        """Serializes the last answers for the store. Returns "" if there are none."""
         rows = tuple(
             (one.name, self._identity(one), replace(seen, samples=(), began_mono=None, still=None))
             for one in self._policy().databases
@@ -195,7 +205,9 @@ class DatabaseWatch:
         return canonical_json(SavedDatabases(at=now.wall, mono=now.mono, databases=rows)) if rows else ""
 
     def restore(self, text: str, now: Now) -> None:
-        """A time that was true stays true. The answers count as failed, so nothing is decided by them."""
+        """Loads the output of `dump`. Recorded times stay valid, but the answers are marked as failed, so no decision relies on
+        them.
+        """
         kept: SavedDatabases = from_newer(SavedDatabases, json.loads(text))
         by_s = now.mono - max(0.0, (now.wall - kept.at).total_seconds()) - kept.mono
 

@@ -1,4 +1,7 @@
-"""Demand: how many replicas clients need of each workload, from the inventories and rollouts of the last 24 h, and from the resting replicas."""
+"""Computes demand: how many replicas of each workload clients need.
+
+Demand follows from the inventories and rollouts of the last 24 h, and from the baseline replicas (`resting` in names).
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -44,7 +47,7 @@ class ReadyTotals:
                         self._placed[rule.cluster].append((application.name, workload.ref))
 
     def is_about(self, policy: Policy, inventories: Collection[ClusterName], moves: OpenMoves) -> bool:
-        """Whether the totals can go on: nothing but inventories has changed since they were begun."""
+        """Whether the totals can be updated incrementally, because only inventories have changed."""
         same = moves is self._moves or moves == self._moves
         return policy is self._policy and same and self._seen.keys() <= set(inventories)
 
@@ -63,7 +66,10 @@ class ReadyTotals:
 
 
 def _spare(moves: OpenMoves, application: ApplicationName, ref: WorkloadRef) -> int:
-    """The replicas that our changes have added beyond the total. Until a move has left a cluster, its substitutes are among them."""
+    """Returns the replicas that failover has added beyond the baseline total.
+
+    Replacement replicas count as such a surplus until traffic has left the cluster that they replace.
+    """
     records = moves.records.get(ref, {})
     serving = sum(
         one.standing
@@ -228,9 +234,9 @@ def _wanted(
     moves: OpenMoves,
     now: Now,
 ) -> int | None:
-    """The resting replicas of all clusters, with what autoscalers have added; None if they are unknown in one.
+    """Returns the baseline replicas of all clusters, plus those that autoscalers added. None if unknown for any cluster.
 
-    Where each cluster runs the same number, one that was left needs no substitutes.
+    In replica mode `each`, an evacuated cluster needs no replacement replicas.
     """
     asked: dict[ClusterName, int | None] = {}
     for rule in workload.placement:

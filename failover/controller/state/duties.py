@@ -1,4 +1,4 @@
-"""Works out which clusters should serve each application now, and which applications must not be checked."""
+"""Computes each application's `duty`: which clusters should serve it now, and whether it may be checked."""
 
 from collections.abc import Collection
 from itertools import islice
@@ -31,9 +31,10 @@ def duties_of(context: Context) -> dict[ApplicationName, CheckScope]:
 def _duty(
     context: Context, application: Application, published: Collection[ClusterName], *, knative: bool
 ) -> CheckScope:
-    """A cluster should serve if DNS sends clients there, or if it has ready replicas, as a warm standby has.
+    """Returns one application's check scope. A cluster should serve if DNS points to it, or if it has ready replicas (a warm
+    standby).
 
-    An application beside a database is expected to fail away from the writer's region, so only DNS counts for it.
+    An application with `beside` is expected to fail outside its primary's region, so only DNS counts for it.
     """
     read = {
         cluster: states

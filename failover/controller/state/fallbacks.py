@@ -1,4 +1,4 @@
-"""Remembers which members of steered names the name servers answer with, although they should get no clients."""
+"""Tracks `fallbacks`: disabled routing records that name servers still return. Covers the DNS names that use `steer`."""
 
 from collections.abc import Sequence
 
@@ -21,7 +21,7 @@ class Fallbacks:
         self._last_seen: dict[tuple[ZoneName, str, str], float] = {}
 
     async def ask(self, zone: ZoneName, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """Asks now, for the steered ones of these record sets."""
+        """Queries the name servers now, for those record sets that use `steer`."""
         port, now = self._ports.zones.get(zone), self._ports.clock.now().mono
         steered = [held for held in record_sets if held.steered]
         due = [
@@ -40,7 +40,7 @@ class Fallbacks:
         return tuple(one for held in steered for one in self._found[zone, held.name][2])
 
     async def watch(self, policy: Policy, state: ZoneState) -> None:
-        """Asks for the steered names of the policy in a zone, and forgets those that have left it."""
+        """Queries the policy's `steer` names in a zone, and forgets DNS names that have left the policy."""
         names = {
             name.name
             for one in policy.applications
@@ -53,7 +53,9 @@ class Fallbacks:
         await self.ask(state.zone, [held for held in state.record_sets if held.name in names])
 
     def known(self, zone: ZoneName, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """The certain ones of the latest answers, for members that these record sets still give no clients."""
+        """Returns the confirmed fallbacks from the latest answers, for routing records that are still disabled in these record
+        sets.
+        """
         return tuple(
             one
             for held in record_sets
@@ -62,5 +64,5 @@ class Fallbacks:
         )
 
     def seconds_since(self, zone: ZoneName, name: str, cluster: str) -> float:
-        """Since a name server was last seen to fall back to the member; infinite if it never was."""
+        """Returns the seconds since a name server last returned the disabled routing record; infinite if none ever did."""
         return self._ports.clock.now().mono - self._last_seen.get((zone, name, cluster), float("-inf"))

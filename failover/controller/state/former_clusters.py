@@ -1,4 +1,6 @@
-"""Watches the workloads without manifests in the clusters that have left their placement. No inventory covers them."""
+"""Watches workloads without manifests that still run in a cluster which was removed from their placement. No inventory covers
+them.
+"""
 
 from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ids import ClusterName
@@ -10,7 +12,7 @@ EVERY_S = 10.0
 
 
 class FormerClusters:
-    """It knows only the clusters that have left a placement while this controller ran."""
+    """Tracks the clusters that left a placement, but only if they left while this controller was running."""
 
     def __init__(self) -> None:
         self._left: dict[ClusterName, set[WorkloadRef]] = {}
@@ -18,7 +20,7 @@ class FormerClusters:
 
     @property
     def running(self) -> frozenset[tuple[ClusterName, WorkloadRef]]:
-        """The workloads that had replicas there at the last reading."""
+        """The (cluster, workload) pairs that had replicas at the last read."""
         return frozenset((name, ref) for name, refs in self._left.items() for ref in refs)
 
     def note(self, policy: Policy, before: ClusterInventory | None, seen: ClusterInventory) -> None:
@@ -38,7 +40,7 @@ class FormerClusters:
             }
 
     async def read(self, name: ClusterName, cluster: Cluster, mono: float) -> None:
-        """Forgets those that have stopped, and those that failover may no longer read."""
+        """Rereads the workloads, and forgets those that have stopped or that failover may no longer read."""
         refs = sorted(self._left.get(name, ()), key=str)
         if refs and mono >= self._due.get(name, mono):
             self._due[name] = mono + EVERY_S

@@ -1,4 +1,7 @@
-"""Finds the objects of one application that the manifests of another one name: they pass to it, and are not deleted."""
+"""Finds objects that have moved from one application's manifests to another's.
+
+Such an object is transferred to the other application, its `heir`, instead of being deleted.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -13,9 +16,10 @@ from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Relea
 def heirs_of(
     context: Context, cluster: ClusterName, rows: Sequence[OwnedObject], going: Collection[ApplicationName]
 ) -> dict[ObjectRef, ApplicationName]:
-    """The application to which each of these objects passes. Those that are `going` inherit nothing.
+    """Returns the application that takes over each object. The applications in `going` inherit nothing.
 
-    Nor does a deleted application inherit a namespace in which it has nothing left: it would pass back and forth for ever.
+    A deleted application does not inherit a namespace in which it has no objects left, or the namespace would pass back and
+    forth forever.
     """
     owners = {row.ref: row.application for row in rows}
     found: dict[ObjectRef, ApplicationName] = {}
@@ -31,7 +35,7 @@ def heirs_of(
 def tenants_of(
     context: Context, cluster: ClusterName, rows: Sequence[OwnedObject], going: Collection[ApplicationName]
 ) -> dict[ObjectRef, ApplicationName]:
-    """For the namespaces and definitions among `rows`: another application whose manifests have objects there."""
+    """For each namespace and CRD among `rows`, returns another application whose manifests have objects in it."""
     containers = {(row.ref.kind, row.ref.name): row for row in rows if outlasts_others(row.ref)}
     found: dict[ObjectRef, ApplicationName] = {}
     for name, items in _named(context, cluster, going) if containers else ():
@@ -44,7 +48,7 @@ def tenants_of(
 
 
 def unread_manifests(context: Context, besides: Collection[ApplicationName]) -> tuple[ApplicationName, ...]:
-    """The other applications whose files are not in force. Any object may have moved there."""
+    """Returns the other applications whose current manifests could not be loaded. Any object may have moved to those manifests."""
     return tuple(sorted(name for name in context.releases.problems if name not in besides))
 
 
@@ -68,8 +72,9 @@ def rows_with_moved(
 
 
 def for_incidents(reading: ClusterObjects, releases: Iterable[Release]) -> ClusterObjects:
-    """The reading for runs that only create. A deployed version may still name an object that has passed to another application,
-    and it serves that version too.
+    """Adjusts an object inventory for runs that only create objects.
+
+    A deployed version may still name an object that another application has taken over. The object then counts for both.
     """
     owned = {row.ref: row for row in reading.owned}
     shared = tuple(

@@ -1,4 +1,4 @@
-"""All that follows from the journal, folded entry by entry."""
+"""Derives the controller's state, such as runs and managed objects, by applying (folding) journal entries in order."""
 
 from bisect import bisect_right
 from collections.abc import Callable, Iterable
@@ -38,19 +38,19 @@ from failover.model.records import OwnedName
 MARKS_KEPT = 10_000
 RUNS_KEPT = 200
 STEPS_KEPT, LARGE_RUNS_KEPT = 5000, 20
-"""Of large runs fewer are kept: as many as have so many steps together, and at least so many."""
+"""Limits for large runs: keep as many as fit into `STEPS_KEPT` steps in total, but at least `LARGE_RUNS_KEPT` runs."""
 
 
 @dataclass(slots=True, kw_only=True)
 class JournalState:
-    """The fold up to the entry with the number `head` and the hash `hash`."""
+    """The state after all entries up to the one with the number `head` and the hash `hash`."""
 
     head: int = 0
     hash: str = ""
     origin: str = ""
-    """The hash of the first entry, which is never told: who knows it has read this journal."""
+    """The hash of the first entry. It is never disclosed, so knowing it proves access to this journal."""
     epoch: int = 0
-    """The highest one."""
+    """The highest epoch of any entry."""
     marks: dict[int, str] = field(default_factory=dict)
     """The mark of each of the latest entries, by its sequence number."""
     clock: tuple[str, datetime | None] = ("", None)
@@ -68,7 +68,7 @@ class JournalState:
     drills: DrillHistory = field(default_factory=DrillHistory)
 
     def apply(self, entries: Iterable[JournalEntry]) -> bool:
-        """Skips entries that it has. Returns whether a deploy has begun or ended."""
+        """Applies the entries that are new. Returns whether a deploy has begun or ended."""
         changed: set[RunId] = set()
         deploys = False
         for entry in entries:
@@ -127,7 +127,7 @@ class JournalState:
         return run
 
     def forget_old_runs(self, history_of_runs: Callable[[], RunHistory]) -> None:
-        """Keeps the latest runs, open moves, and the deploys that decide about versions."""
+        """Drops old runs. Keeps the latest runs, those awaiting failback, and the deploys that determine versions."""
         closed = [run for run in self.runs.values() if run.state.final]
         fitting = bisect_right(list(accumulate(len(run.plan.steps) for run in reversed(closed))), STEPS_KEPT)
         oldest = closed[: max(0, len(closed) - min(RUNS_KEPT, max(fitting, LARGE_RUNS_KEPT)))]

@@ -1,4 +1,4 @@
-"""Keeps the latest totals of each vantage's kept connections, for one drill. A standby controller keeps them too."""
+"""Holds the latest request totals of each vantage's long-lived (`kept`) connections for one drill, in standby controllers too."""
 
 from dataclasses import replace
 
@@ -16,7 +16,7 @@ class KeptCounts:
         self._series: dict[tuple[str, ...], KeptSeries] = {}
 
     def add(self, observation: Observation, at_mono: float, suspect: str) -> None:
-        """A vantage that fails a request while it is suspect may be the cause, so none of its counts for that target are used."""
+        """Records new totals. If a request fails while the vantage distrusts itself, all its counts for that target are ignored."""
         count = observation.kept
         assert count is not None
         if count.id != self._order:

@@ -1,5 +1,6 @@
-"""Leadership: a lease in the store, renewed by a task of its own. A leader acts once it has read the journal, until shortly
-before the lease ends (I22).
+"""Manages the leader's lease in the store, which a separate task renews.
+
+A leader is `acting`, and may make changes, from when it has read the journal until shortly before the lease ends (I22).
 """
 
 from collections.abc import Callable
@@ -111,7 +112,7 @@ class Leadership:
         self._forget_own_changes()
 
     def _forget_own_changes(self) -> None:
-        """Another leader may change the zones: our last change no longer tells what their servers should serve."""
+        """Clears the zones' record of our last change. Another leader may change them, so it no longer predicts what they serve."""
         for zone in self._ports.zones.values():
             zone.forget()
 

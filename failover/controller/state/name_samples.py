@@ -1,4 +1,4 @@
-"""Keeps the latest requests by name of every vantage. A standby keeps them too."""
+"""Holds the results of each vantage's latest requests to the applications' DNS names, in standby controllers too."""
 
 from collections import defaultdict, deque
 from itertools import takewhile
@@ -7,7 +7,7 @@ from failover.model.ids import ApplicationName
 from failover.model.name_samples import NameSample
 
 KEPT = 1200
-"""Of one name at one vantage."""
+"""The number of samples kept per DNS name and vantage."""
 
 
 class NameSamples:
@@ -15,12 +15,12 @@ class NameSamples:
         self._series: dict[ApplicationName, dict[tuple[str, str], deque[NameSample]]] = defaultdict(dict)
 
     def add(self, sample: NameSample) -> None:
-        """Each vantage's samples of a name come in order, and once."""
+        """Appends a sample. Each vantage's samples for a DNS name must arrive in order, and only once."""
         series = self._series[sample.application]
         series.setdefault((sample.vantage, sample.name), deque(maxlen=KEPT)).append(sample)
 
     def since(self, application: ApplicationName, mono: float) -> list[NameSample]:
-        """In the order of time."""
+        """Returns the application's samples after `mono`, oldest first."""
         series = self._series.get(application, {}).values()
         found = (one for each in series for one in takewhile(lambda one: one.at_mono > mono, reversed(each)))
         return sorted(found, key=lambda one: one.at_mono)

@@ -1,4 +1,4 @@
-"""Keeps trouble that leaves no state behind, such as a defect or a jump of the clock, for the status."""
+"""Remembers one-off problems, such as an unexpected exception or a clock jump, so that the status can show them for a while."""
 
 from dataclasses import dataclass, field
 
@@ -27,6 +27,6 @@ class Notices:
         self._latest = dict(list(self._latest.items())[-NOTICES_MAX:])
 
     def recent(self, now: Now) -> list[Notice]:
-        """Those of the last minutes. Older ones are forgotten."""
+        """Returns the notices of the last `KEPT_S`, and forgets older ones."""
         self._latest = {key: one for key, one in self._latest.items() if now.mono - one[0] < KEPT_S}
         return [notice for _, notice in self._latest.values()]

@@ -14,12 +14,12 @@ from failover.model.observation import Observation, Received, VantageReport
 from failover.model.time import Now
 
 INBOX_MAX = 20_000
-"""Observations of one vantage: as many as it keeps while the controller is away."""
+"""The limit per vantage: as many observations as a vantage buffers while the controller is unreachable."""
 LEADER_HEARD_S = 5.0
 BOOTS_REMEMBERED = 32
 REPORT_AGE_MAX_S = 3600.0
 TWICE_S, TURNS_MIN = 60.0, 3
-"""A process that was started anew never speaks as the old one again. Two that alternate are two."""
+"""Thresholds for detecting two processes with one name. A restart never reuses a boot id, so alternating ids mean two processes."""
 
 
 class Numbered:
@@ -28,11 +28,11 @@ class Numbered:
     def __init__(self) -> None:
         self._boots: OrderedDict[str, int] = OrderedDict()
         self._turns: deque[float] = deque(maxlen=TURNS_MIN)
-        """When an earlier boot spoke again, after a later one."""
+        """The times at which an earlier boot id reported again after a later one."""
 
     def newer(self, boot_id: str, sequence: int, now_mono: float) -> bool:
-        """Whether a number is new for its boot. An earlier boot that goes on counting is heard: a forged one must not silence
-        it.
+        """Whether a sequence number is new for its boot id. Earlier boot ids stay valid, so a forged id cannot silence the real
+        process.
         """
         if sequence <= self._boots.get(boot_id, -1):
             return False
@@ -65,7 +65,7 @@ class Inbox:
         self._reports: dict[VantageName, VantageReport] = {}
         self.seen: dict[VantageName, float] = {}
         self.leader_seen: dict[VantageName, float] = {}
-        """When each vantage last said that another controller acts."""
+        """When each vantage last reported that another controller is the leader."""
         self.heartbeats: dict[ClusterName, float] = {}
         self._numbered: dict[tuple[str, str], Numbered] = defaultdict(Numbered)
         self.dropped = 0
@@ -109,7 +109,7 @@ class Inbox:
                 )
 
     def hears_of_leader(self, now: Now) -> list[VantageName]:
-        """The vantages that have just said that another controller acts."""
+        """Returns the vantages that recently reported that another controller is the leader."""
         return sorted(name for name, at in self.leader_seen.items() if now.mono - at < LEADER_HEARD_S)
 
     def note_self(self, report: VantageReport, now: Now) -> None:
