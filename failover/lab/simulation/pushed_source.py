@@ -1,4 +1,6 @@
-"""Pushed policies without YAML: a bundle holds only the generation of a policy that the simulation knows."""
+"""A policy source that simulates pushed policies without YAML: a bundle holds only the generation of a policy that the simulation
+knows.
+"""
 
 from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.model.policy import Policy

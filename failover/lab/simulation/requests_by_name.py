@@ -1,4 +1,4 @@
-"""A simulated vantage's checks of applications: at one cluster, or by name through the simulated name servers."""
+"""A simulated vantage's application checks, sent either to one cluster or to a DNS name resolved by the simulated name servers."""
 
 from dataclasses import replace
 
@@ -12,7 +12,10 @@ from .true_state import LATENCY_S, TrueState
 
 
 class SimClient:
-    """Lives as long as its vantage's process. The fault `("clients", application, cluster)` in `paths` fails only its requests."""
+    """A vantage's client, which lives as long as the vantage's process.
+
+    The fault `("clients", application, cluster)` in `paths` fails only this class's requests, not health probes.
+    """
 
     def __init__(self, world: TrueState, vantage: str) -> None:
         self._world, self._vantage = world, vantage

@@ -1,6 +1,4 @@
-"""Saves a seed with its schedule of faults as JSON, and replays it. A saved seed stays the same when new faults are
-added.
-"""
+"""Saves a seed and its fault schedule as JSON (a `story`), and replays it. A saved seed stays the same when new faults are added."""
 
 import json
 from collections.abc import Sequence

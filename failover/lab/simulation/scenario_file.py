@@ -117,12 +117,12 @@ class TimelineEntry(_Strict):
 class ScenarioSettings(_Strict):
     """The scenario's fleet and its policy.
 
-    * `fleet`: five clusters in three regions, the same without spare room, one cluster in each of five regions, or
-      three clusters whose controllers are the only vantages.
+    * `fleet`: five clusters in three regions, the same without free capacity, one cluster in each of five regions, or three
+    clusters whose controllers are the only vantages.
     * `ready_s`: seconds until a new pod is ready.
     * `timing`: `simulation` (probes every five seconds, short windows) or the shipped profile `balanced`.
-    * `confirm`: seconds, where they are not those of `timing`.
-    * `per_hour`, `per_day`: limits of the guards. A policy that leaves them out gets the defaults.
+    * `confirm`: the confirmation time in seconds, overriding that of `timing`.
+    * `per_hour`, `per_day`: limits of the guards. If omitted, the defaults apply.
     """
 
     fleet: Literal["three-regions", "full", "five-regions", "installed"] = "three-regions"
@@ -138,8 +138,10 @@ class ScenarioSettings(_Strict):
 
 
 class Script(_Strict):
-    """One scenario. `story`: the outage. `does`: the controller's reaction. `rest`: seconds without faults before the
-    final check, and until all runs have ended; 0: it comes at once.
+    """One scenario. `story` describes the outage, and `does` the controller's reaction.
+
+    The final check waits for `rest` seconds without faults, and until all runs have ended. With `rest: 0`, the check happens at
+    once.
     """
 
     story: str = Field(min_length=1)

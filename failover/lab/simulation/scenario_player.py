@@ -96,7 +96,7 @@ class Staged:
 
     @property
     def lost_at_least(self) -> float:
-        """The same under an operator who knows the truth."""
+        """The share of all requests that would have failed under the `IdealOperator`."""
         return fmean(share for second in self.seconds for share in second.least.values())
 
 

@@ -1,4 +1,4 @@
-"""An operator who knows nothing but `failover status`: types the commands that it offers, until it offers none."""
+"""Simulates an operator who relies only on `failover status`, and runs its suggested commands until none are left."""
 
 from collections.abc import Callable
 from itertools import pairwise
@@ -14,13 +14,16 @@ from failover.status.conditions import conditions_of
 
 COMMANDS_MAX = 10
 NAMED_BY_REFUSALS = ("conflict", "not-ours")
-"""A command that meets an object of others says which override adopts it."""
+"""Overrides that a refusal suggests when a command meets an object that someone else manages."""
 PATIENCE_S = 300.0
 """How long the operator waits for a command, or repeats a refused one: longer than a hold-down and the time to be stable."""
 
 
 async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -> list[str]:
-    """Returns the commands that a controller accepted. `is_settled`: whether the operator need not wait for another."""
+    """Run the commands that `status` suggests, and return those that a controller accepted.
+
+    `is_settled` tells whether the operator can stop waiting for more suggestions.
+    """
     typed: list[str] = []
     since = world.mono
     while len(typed) < COMMANDS_MAX and world.mono - since < PATIENCE_S:
@@ -51,9 +54,10 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
 
 
 def _offered(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str, Any]]], bool]:
-    """The offered commands that change something, each with its request; and whether a run is open, or its zone or clusters are yet to be read again.
+    """Return the suggested commands that change something, each with its request, and whether the controller is busy.
 
-    A member of a database for which no command is offered is cloned at once.
+    Busy means that a run is open, or that zones or clusters have yet to be read again. A broken database member without a
+    suggested command is cloned at once.
     """
     process = world.acting
     if process is None or process.controller is None:
@@ -76,7 +80,9 @@ def _is_unread(context: Context) -> bool:
 
 
 def _request(words: list[str]) -> dict[str, Any]:
-    """Empty for a command that only looks, or that moves away from a cluster: none fails any more."""
+    """Translate a command line into a request. Empty for read-only commands, and for moves away from a cluster, since no cluster
+    still fails.
+    """
     options = [name for word, name in pairwise(words) if word == "--override"] + ["not-ours"] * (
         "--adopt" in words
     )

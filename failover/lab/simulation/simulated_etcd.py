@@ -39,8 +39,8 @@ class SimReplica:
         return {other: text for other, text in self._notes.items() if other != name}
 
     async def members(self) -> tuple[StoreMember, ...]:
-        """No oracle judges the state of members, so it is hidden, as from a user of etcd without the right to see it."""
+        """Return no etcd members, as for an etcd user without permission to list them. No oracle checks their state."""
         return ()
 
     async def show_locally(self, key: str, text: str) -> None:
-        """Simulated people ask a controller, never its copy."""
+        """Do nothing: simulated operators always ask a controller, and never read its local copy."""

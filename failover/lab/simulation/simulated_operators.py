@@ -77,7 +77,7 @@ async def maybe_rebalance(world: SimulatedWorld, dice: Random) -> None:
 
 
 async def rebalance_after_manual_scaling(world: SimulatedWorld, dice: Random) -> None:
-    """In a fifth of the seeds, scale a workload unevenly by hand where there is room, and start a rebalancing."""
+    """In a fifth of the seeds, scale a workload unevenly by hand if there is free capacity, and start a rebalance."""
     whole = [
         name for name, cluster in world.clusters.items() if world.serves(name) and WEB in cluster.workloads
     ]
@@ -102,8 +102,8 @@ async def rebalance_after_manual_scaling(world: SimulatedWorld, dice: Random) ->
 async def answer_waiting_runs(world: SimulatedWorld) -> None:
     """Answer every run that `status` shows as waiting for a person, then give the controller time to react.
 
-    Runs that await approval are approved or aborted. Runs halted by a doubt that a person has resolved are resumed or
-    aborted.
+    Runs that await approval are approved or aborted. Runs halted by an unverified journal are resumed or aborted, once a person
+    has accepted the journal.
     """
     context = _context(world)
     asked = (

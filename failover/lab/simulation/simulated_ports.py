@@ -1,4 +1,7 @@
-"""The ports of one simulated controller: the in-memory twins, with faults, freezes and trace events added."""
+"""A simulated controller's interfaces (`ports`) to clusters, DNS zones, the store and probes.
+
+They extend the in-memory fakes with faults, process freezes and trace events.
+"""
 
 import contextlib
 from collections.abc import Callable, Sequence

@@ -1,4 +1,6 @@
-"""The receivers of a simulated fleet's notifiers. They fail by random numbers of their own, so all other faults stay the same."""
+"""The pager and chat that receive a simulated fleet's notifications. Their failures use separate random numbers, so other faults
+are unaffected.
+"""
 
 from functools import partial
 from random import Random
@@ -15,7 +17,9 @@ FAILING_UNTIL_S = 260.0
 
 
 def failing_receivers(seed: int, clock: Clock) -> Receivers:
-    """Each has up to three times in which it is dead, breaks off, or throttles. The pager may also refuse for good."""
+    """Create receivers that each have up to three periods of downtime, broken connections or throttling. The pager may also reject
+    messages outright.
+    """
     dice = Random(f"receivers/{seed}")  # noqa: S311 - reproducible, not secret
     receivers = Receivers(clock, latency_s=dice.choice((0.05, 0.5, 4.0)))
     kinds = [Unavailable("dead"), OutcomeUnknown("broke off"), Throttled("busy", retry_after_s=20.0)]

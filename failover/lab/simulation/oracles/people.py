@@ -241,7 +241,7 @@ class HomeInStages(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.published_at_home: dict[tuple[str, str], dict[str, float]] = {}
-        """By run and DNS name: home addresses that the run has published, and when."""
+        """By run and DNS name: the returning addresses that the run has published, and when."""
         self.scaled_at: dict[tuple[str, str, str], float] = {}
         """By run, cluster and workload: when the run last set its replicas."""
 
@@ -315,7 +315,7 @@ class HomeInStages(Oracle):
     def _check_ready_at_home(
         self, event: trace.Applied, run: TrackedRun, application: str, value: str
     ) -> None:
-        """Check that the home cluster has all its replicas ready before it gets its first clients."""
+        """Check that a returning cluster has all its replicas ready before it gets traffic."""
         cluster, ref = self.world.cluster_at(value), MAIN_WORKLOADS[application]
         if cluster is None or self.world.is_dead(cluster):
             return  # it failed just now; the controller notices at its next tick
@@ -375,13 +375,13 @@ class HomeIsRestored(Oracle):
                     self.removed[item.after.name, value] = (run.id, str(event.change.application))
 
     def _is_idle_standby(self, value: str, application: str) -> bool:
-        """It had clients only in place of another cluster."""
+        """True for a standby cluster, which had traffic only in place of another."""
         cluster = self.world.cluster_at(value)
         empty = application == SHOP and bool(self.world.parts) and cluster == STANDBY
         return empty or cluster in self.world.standbys(application)
 
     def _rests_empty(self, run: TrackedRun, value: str, application: str) -> bool:
-        """A person had deleted the workload there when the move began, or it is gone now: no client may go there (I11)."""
+        """True if the workload was deleted or rebalanced away, so no traffic may go there (I11)."""
         cluster, workload = place = (self.world.cluster_at(value), MAIN_WORKLOADS[application])
         empty = {(row.cluster, row.workload) for row in run.plan.resting or () if not row.replicas}
         if place in empty and any(
@@ -397,7 +397,7 @@ class HomeIsRestored(Oracle):
         )
 
     def _check_home(self, run: TrackedRun, at: float) -> None:
-        """An application whose replicas found no room there is reported as partial."""
+        """Check that all addresses are back, except for applications that lacked capacity."""
         parts = (part for part in run.plan.applications if part.left_out is None)
         included = {part.application for part in parts if not part.unplaced and not part.held_back}
         missing = sorted(
@@ -453,7 +453,7 @@ class ConfigurationIsTransactional(Oracle):
 
 
 class OneRunAnApplication(Oracle):
-    """A person's run, and one that answers a loss, supersede the run under way. That one stops first."""
+    """A manual run or an outage response supersedes the current run, which must stop first."""
 
     invariant, about = (
         "I21",

@@ -20,11 +20,11 @@ from .pages import PagesArrive, confirmed_losses
 
 NEVER = float("-inf")
 NEED_NOBODY = frozenset({*NOTICES, "loss-unseen", "vantage-silent", "standby", "store-member", "unknown"})
-"""They tell of the past, or of nothing that hurts a client."""
+"""Conditions that must not page: they concern the past, or do not hurt clients."""
 LEFT_TO_PEOPLE = frozenset(
     {"approval", "not-moved", "refused", "dead-address", "run-partial", "uneven", "promise"}
 )
-"""The further pages of a loss that automation may not or cannot answer alone."""
+"""Additional pages that are allowed when automation may not or cannot handle a loss alone."""
 
 
 def _is_page(message: Message) -> bool:
@@ -32,13 +32,17 @@ def _is_page(message: Message) -> bool:
 
 
 class PagesAreTrue(Oracle):
-    """Compares the claim of each page that arrives with the world. A late page that says so need only have been true once."""
+    """Compares each delivered page with the simulation's actual state. A page marked as late need only have been true at some
+    time.
+    """
 
     invariant, about = "I45", "what a page says holds when it is sent"
     sees_reads = True
 
     LAG_S = 75.0
-    """A vote turns after `rise` probes, a reading may be old, and a receiver slow."""
+    """Seconds by which a page may lag: a vote changes only after `rise` probes, an inventory may be old, and a receiver may be
+    slow.
+    """
     INTERMITTENT_S = 660.0
     """Failures are added up over ten minutes."""
 
@@ -180,7 +184,7 @@ class OnePageALoss(Oracle):
         self.away |= lost
 
     def _is_home(self, region: str) -> bool:
-        """Whether no move away from the region is open any more, and it is not lost in part."""
+        """True if the region no longer awaits failback and none of its clusters is lost."""
         process = self.world.acting
         if (
             process is None
@@ -212,7 +216,7 @@ class OnePageALoss(Oracle):
             self.must(len(counted) == 1, world.mono, f"a plain loss sent {len(counted)} pages: {counted}")
 
     def _needs_nobody(self, region: str) -> bool:
-        """Whether automation may move everything, and has the room."""
+        """True if automation may move all of the region's workloads, and has the capacity to."""
         world = self.world
         automatic = all(one.mode is Mode.AUTO for one in world.policy.applications)
         short = any(BATCH in cluster.workloads for cluster in world.clusters.values())

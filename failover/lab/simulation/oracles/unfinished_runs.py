@@ -22,7 +22,7 @@ from failover.model.plan import Plan
 from .base import UNPLANNED, correlated_limit
 
 HALTS_FOR_PEOPLE = ("doubt", "epoch")
-"""Halts that only a person ends: with `resume` for the doubt, then `resume-run` or `abort` for each run."""
+"""Halts that only a person ends: `resume` accepts the unverified journal, then each run needs `resume-run` or `abort`."""
 
 
 @dataclass(slots=True)
