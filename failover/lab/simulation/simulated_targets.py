@@ -1,4 +1,4 @@
-"""Simulated clusters and zones: the in-memory twins, with the history that oracles need."""
+"""Simulated clusters and DNS zones: the in-memory fakes, extended with the history that oracles need."""
 
 from collections import defaultdict, deque
 from collections.abc import Mapping
@@ -52,12 +52,12 @@ class Recorder(Protocol):
 
 
 def key_of(ref: ObjectRef) -> ObjectKey:
-    """Where the twin keeps an object of the application `shop`."""
+    """The key under which the fake cluster stores an object of the application `shop`."""
     return (ref.group, PLURALS[ref], ref.namespace, ref.name)
 
 
 class SimCluster(ClusterWorld):
-    """One cluster's true state. `api`: faults of its API server, in addition to the twin's own."""
+    """One cluster's actual state. `api`: faults of its API server, in addition to those of `ClusterWorld`."""
 
     def __init__(self, name: str, clock: Any, **rest: Any) -> None:
         super().__init__(name, clock, **rest)
@@ -75,18 +75,20 @@ class SimCluster(ClusterWorld):
         self.removed: set[ObjectRef] = set()
         """Objects that people have deleted at some time."""
         self.removed_alone: set[ObjectRef] = set()
-        """Those whose workload still stood: no inventory shows that they are gone."""
+        """Objects deleted while their workload still existed. No inventory shows that they are gone."""
         self.edited: dict[str, tuple[str, str]] = {}
         """By UID of a ConfigMap: a key that another manager has set, and its value."""
         self.foreign: dict[str, float] = {}
-        """By UID: when others created an object in our namespace that no deletion of ours may take with it."""
+        """By UID: when another client created an object in a managed namespace. No deletion by failover may cascade to these
+        objects.
+        """
         self.listings: list[tuple[float, str]] = []
         """When a controller began to list the contents of namespaces, and of which kind ("": all)."""
         self.disturbed_at = float("-inf")
         """When others last changed or deleted an object."""
 
     def disturb(self) -> None:
-        """Others change an object now."""
+        """Record that another client has just changed an object."""
         self.disturbed_at = self.clock.now().mono
 
     def remember(self, ref: WorkloadRef) -> None:
@@ -119,7 +121,7 @@ class SimCluster(ClusterWorld):
         self.removed_alone = self.removed_alone - gone if SERVER in gone else self.removed_alone | gone
 
     def rebuild(self) -> None:
-        """Another cluster has its name now, with copies of its objects."""
+        """Replace the cluster with a new one that has the same name and copies of the objects."""
         self.uid += "-rebuilt"
         self.objects.renew()
         self.disturb()
@@ -160,9 +162,9 @@ class SimZone(ZoneWorld):
         return serves and not self.failing_checks.has(record.identifier)
 
     def answers(self, version: Version, healthy: IsHealthy = all_healthy) -> Mapping[RecordKey, RecordSet]:
-        """The record sets of a version, with a steered name as the addresses that clients get.
+        """The record sets of a zone version, with a steered DNS name resolved to the addresses that clients get.
 
-        By default the owner's health checks pass: they must not hide a member that the controller has left on.
+        By default the owner's health checks pass, so that they cannot hide a routing record that the controller left enabled.
         """
         steered = self._sim.steered
         if steered is None or steered.name not in version.routed:
@@ -204,7 +206,9 @@ class SimZone(ZoneWorld):
         return different
 
     def as_planned(self, version: Version, like: RecordSet) -> RecordSet | None:
-        """A record set of a version in the terms of plans. A steered one has the raw weight of each cluster's member."""
+        """A zone version's record set in the form that plans use. A steered set has the raw weight of each cluster's routing
+        record.
+        """
         steered = self._sim.steered
         if steered is None or not like.steered:
             return version.record_sets.get(like.key)

@@ -1,6 +1,8 @@
-"""The steered name of a simulated fleet: the routing records that its owner wrote, and where a zone's raw records send clients.
+"""A simulated fleet's DNS name with `steer: true`: the routing records (`members`) that their owner wrote, and where the records
+send clients.
 
-It reads records and never the controller's record sets, so that oracles do not share a mistake of the product's reading.
+This module reads raw records, never the controller's record sets, so that oracles cannot share a bug in the controller's
+parsing.
 """
 
 from dataclasses import dataclass, field, replace
@@ -16,7 +18,7 @@ from failover.model.records import RecordSet, RecordType
 from .fleet import APEX, STANDBY, TTL_S, Shape
 
 FOREIGN = "legacy"
-"""The set identifier of a member that leads to no cluster."""
+"""The set identifier of a routing record that points to no cluster."""
 FOREIGN_TARGETS = {"A": "203.0.113.50", "AAAA": "2001:db8:ffff::50", "alias": "legacy.example.org."}
 WEIGHTS: dict[str, tuple[Weight, ...]] = {
     "whole": (10, 20, 30, 50, 70, 100, 200, 255),
@@ -28,16 +30,19 @@ WEIGHTS: dict[str, tuple[Weight, ...]] = {
 
 @dataclass(slots=True, kw_only=True)
 class SteeredName:
-    """`records`: as the owner wants them now. `clusters`: of each set identifier. `weights`: those from which the owner chooses."""
+    """A steered DNS name. `records`: the owner's desired records. `clusters`: by set identifier. `weights`: the owner's possible
+    weights.
+    """
 
     application: str
     records: tuple[RoutingRecord, ...]
     clusters: dict[str, ClusterEntry]
     weights: tuple[Weight, ...]
     taken_for_ours: dict[tuple[str, str], Weight] = field(default_factory=dict)
-    """The records to which the owner last gave the very weight that failover had set, each with its baseline weight before that.
+    """The previous baseline weight of each record to which the owner last gave exactly the weight that failover had set.
 
-    The zone then holds the same as without the owner's write, so the failback may restore that baseline (docs/development/known-faults.md).
+    Such a write leaves the zone unchanged, so the failback may restore the previous baseline
+    (docs/development/known-faults.md).
     """
 
     @property
@@ -54,7 +59,7 @@ class SteeredName:
 
     @property
     def members(self) -> set[ClusterName]:
-        """The clusters that have a member."""
+        """The clusters that have a routing record."""
         return {entry.name for entry in self.clusters.values()}
 
     @property
@@ -82,7 +87,7 @@ class SteeredName:
         )
 
     def switches(self, held: RoutedName) -> dict[str, Weight]:
-        """The weight of each cluster's member, the highest of its types. One with the failing check has 0."""
+        """Each cluster's highest weight across its routing records. A record with the always-failing health check counts as 0."""
         found: dict[str, Weight] = {}
         for one in held.records:
             if cluster := self.cluster_of(one):
@@ -90,7 +95,9 @@ class SteeredName:
         return found
 
     def steered_in(self, policy: Policy) -> Policy:
-        """The policy in which the application runs where it has members, and its name is steered."""
+        """Return the policy with the application's DNS name steered, and its placement limited to clusters that have routing
+        records.
+        """
         provider = "clouddns" if self.weights == WEIGHTS["fractions"] else "route53"
         return replace(
             policy,
@@ -115,10 +122,10 @@ class SteeredName:
 
 
 def draw_steered_name(seed: int, shape: Shape, policy: Policy) -> SteeredName:
-    """Draw the owner's records, by random numbers of their own.
+    """Generate the owner's routing records, using separate random numbers.
 
-    An application of several parts has weights, since its standby cluster starts empty. Failover routing has two members, so
-    its application runs in two clusters: that takes a `shop` without manifests.
+    An application of several workloads gets weighted records, since its standby cluster starts empty. Failover routing limits
+    the application to two clusters, so it is used only for a `shop` without manifests.
     """
     dice = Random(f"members/{seed}")  # noqa: S311 - reproducible, not secret
     application = dice.choices(("shop", "ledger"), (3, 1))[0]

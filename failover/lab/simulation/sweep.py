@@ -1,4 +1,4 @@
-"""Plays many seeds on all cores, adds up their coverage, and shrinks failing schedules."""
+"""Simulates many seeds on all cores (a `sweep`), adds up their coverage, and reduces a failing schedule to the faults that matter."""
 
 import hashlib
 import os
@@ -54,7 +54,7 @@ class Sweep:
 
     @property
     def of_databases(self) -> bool:
-        """Whether its seeds have a database. Those have faults, oracles and marks of their own."""
+        """True if the sweep's seeds have a database. Such seeds have their own faults, oracles and coverage minimums."""
         return any(SHAPES[name].database and not SHAPES[name].drilled for name in self.fleets)
 
     def by_class(self) -> dict[Harm, list[int]]:

@@ -65,7 +65,7 @@ class TrueState:
         self.policy: Policy = with_database(policy, seed) if shape.database else policy
         self.policy = with_drill(self.policy, seed) if shape.drilled else self.policy
         self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
-        """The name that has its owner's routing records; None in a fleet without one."""
+        """The DNS name whose routing records another tool owns; None if the fleet has none."""
         if self.steered is not None:
             self.policy = self.steered.steered_in(self.policy)
         self.to_push: Policy | None = None
@@ -82,7 +82,7 @@ class TrueState:
         self.unnamed: list[tuple[ApplicationName, ClusterName]] = []
         """Clusters that `policy` does not list for an application's name."""
         self.unplaced: list[tuple[ApplicationName, ClusterName]] = []
-        """Clusters that are in neither its name nor its placement."""
+        """Clusters that `policy` lists in neither an application's DNS name nor its placement."""
         self.ever_edited: set[tuple[ApplicationName, ClusterName]] = set()
         self.in_force = {self.policy.generation: self.policy}
         """Every policy that has been in force, by generation."""
@@ -131,7 +131,7 @@ class TrueState:
         """The manifests of `shop`; None in a fleet without deploys."""
         self.database = database_of(self.policy, self.clock, self.dead, self.clusters)
         self.parts = PARTS if shape.parts else (WEB,) if self.database and self.database.beside else ()
-        """The workloads without which a cluster serves no client of `shop`; none where each cluster has its only one."""
+        """The workloads that a cluster needs to serve `shop`. Empty if `shop` is one workload in every cluster."""
         self._heartbeat_number, self.trait = 0, shape.trait
         self._create_workloads_and_records(shape, seed)
 
@@ -202,7 +202,7 @@ class TrueState:
         )
 
     def standbys(self, application: str) -> set[ClusterName]:
-        """The clusters to which the owner of the application's name gives no clients."""
+        """The clusters to which the owner of the application's routing records sends no traffic."""
         steered = self.steered
         return steered.standbys if steered is not None and steered.application == application else set()
 
@@ -253,7 +253,7 @@ class TrueState:
         return self._region[ClusterName(cluster)]
 
     def cluster_at(self, value: str) -> ClusterName | None:
-        """The cluster of an address, or of a member in a plan for a steered name."""
+        """The cluster for an address, or for a routing record in the plan for a steered DNS name."""
         return ClusterName(value) if value in self.clusters else self._cluster_by_address.get(value)
 
     def is_dead(self, cluster: str) -> bool:

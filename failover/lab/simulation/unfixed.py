@@ -1,4 +1,4 @@
-"""Reads a list of seeds and stories whose findings are known and have no fix yet, such as `tests/simulation/corpus/unfixed.txt`."""
+"""Reads a list of seeds and saved seeds (`stories`) with known, unfixed findings, such as `tests/simulation/corpus/unfixed.txt`."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ class Unfixed:
     known: frozenset[tuple[str, str]] = frozenset()
 
     def new(self, played: int | str, violations: Iterable[Violation]) -> list[Violation]:
-        """The violations that the list does not name. Data at risk cannot be listed."""
+        """The violations that the list does not name. Data-at-risk violations are always returned, even if listed."""
         return [
             one
             for one in violations
@@ -27,7 +27,7 @@ class Unfixed:
 
 
 def read_unfixed(path: Path) -> Unfixed:
-    """Raises UnfixedError if a line is wrong, OSError if the file cannot be read."""
+    """Parse the list. Raises UnfixedError if a line is malformed, OSError if the file cannot be read."""
     known = set()
     for number, line in enumerate(path.read_text(encoding="utf-8-sig", errors="replace").splitlines(), 1):
         words = line.partition("#")[0].split()

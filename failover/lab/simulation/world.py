@@ -178,7 +178,7 @@ class SimulatedWorld(TrueState):
         return not dead and not self.is_dead(self.homes[vantage])
 
     def _end_controllers(self, vantages: set[str]) -> None:
-        """They do nothing more from now on. Then those start that can run."""
+        """Stop the controllers of these vantages at once, then start every controller that can run."""
         ending = [process for process in self.processes if process.alive and process.vantage in vantages]
         for process in ending:
             process.clock.running.clear()
@@ -238,7 +238,9 @@ class SimulatedWorld(TrueState):
         self.note(trace.ControllerEvent(at=self.mono, holder=process.holder, what="boot"))
 
     def _witness_of(self, process: SimProcess, prober: SimProber) -> Callable[[Observation], None]:
-        """Tells the oracles of each observation, once, that the process makes or takes from another one's note."""
+        """Return a callback that passes each observation to the oracles once, whether this process made it or got it from another
+        controller.
+        """
         taken: set[str] = set()
 
         def heard(observation: Observation) -> None:
@@ -293,7 +295,7 @@ class SimulatedWorld(TrueState):
 
     @property
     def acting(self) -> SimProcess | None:
-        """The process of the active controller, or else any running one. Frozen processes come last."""
+        """The leader's process, or else any running one. Frozen processes come last."""
         alive = [process for process in self.processes if process.alive and process.controller is not None]
         alive.sort(key=lambda process: not process.clock.running.is_set())
         leading = [
@@ -303,7 +305,7 @@ class SimulatedWorld(TrueState):
 
     @property
     def own_vantage(self) -> VantageState:
-        """That of the active controller, or else of the one that started last."""
+        """The leader's vantage, or else that of the controller that started last."""
         return self.vantage_of(self.acting or self.processes[-1])
 
     async def command(self, verb: str, **request: Any) -> dict[str, Any]:
