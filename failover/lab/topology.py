@@ -22,9 +22,11 @@ DATABASE = "orders"
 NODE = {"cpu": "32", "memory": "128Gi", "pods": "250"}
 """Allocatable resources of a node, unless a lab sets its own."""
 TIMING = {"stable": "10s", "inventoryInterval": "2s", "inventoryMaxAge": "10s"}
-"""A lab lets a region return sooner than any profile. It confirms a loss as its profile does."""
+"""Timing overrides: a lab allows failback sooner than any profile, but keeps its profile's confirmation time."""
 RISE = 3
-"""Successes until a vote is up, half of the profiles' number. A lab that sets `fall` keeps the profile's: `rise` may not be less."""
+"""Successful probes needed for an up vote: half the profiles' value. Not used if a lab sets `fall`, because `rise` may not be less
+than `fall`.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -70,22 +72,24 @@ class LabApplication:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lab:
-    """One lab.
+    """The configuration of one lab.
 
     * `ready_s`: seconds until a new pod is ready.
     * `timing`: policy timings that replace the profile's.
-    * `dns`: the providers of the zone. Each has two name servers (`dns_ports`, in order) and an API (`dns_api_ports`, 0
-      if it has none).
+    * `dns`: the providers of the zone. Each has two name servers (`dns_ports`, in order) and an API (`dns_api_ports`, 0 if it
+    has none).
     * `weights`: DNS names have weighted records.
     * `prepare`: records at Route 53 are prepared for health checks.
-    * `steer`: DNS names have the routing records of an owner (`owner_records`), which the policy only steers.
-    * `standby_port`: port of a second controller, 0 for none. `dashboard_port`: of the live page.
-    * `remote`: it has an admin with a client file, and takes pushed policies.
-    * `sites`: a controller and a member of etcd in each region, instead of one controller. `distance_s`: a round trip between them.
+    * `steer`: DNS names have routing records that another tool owns (`owner_records`), which the policy only steers.
+    * `standby_port`: port of a second controller, 0 for none. `dashboard_port`: port of the live page.
+    * `remote`: the lab has an admin with a client file, and accepts pushed policies.
+    * `sites`: a controller and an etcd member in each region, instead of one controller. `distance_s`: the round-trip time
+    between sites.
     * `node`: allocatable resources of each node.
     * `prices`: by region, the price of a core for an hour.
-    * `database`: it has one, with members in the first two regions. The first application is served beside its writer.
-    * `drill`: the spec of its Drill `monthly`; empty for none.
+    * `database`: the lab has a database, with members in the first two regions. The first application is served `beside` the
+    writer.
+    * `drill`: the spec of the Drill `monthly`; empty for none.
     """
 
     clusters: tuple[LabCluster, ...]
@@ -120,7 +124,7 @@ class Lab:
 
     @property
     def members(self) -> tuple[str, ...]:
-        """The clusters with a member of the database, the first writer's first."""
+        """The clusters that have a database member, starting with the initial writer's."""
         return tuple(self.in_domain(region)[0].name for region in self.regions[:2] if self.database)
 
     def is_beside(self, application: LabApplication) -> bool:
@@ -275,7 +279,7 @@ def _vantage(lab: Lab, vantage: LabVantage, digests: dict[str, str]) -> dict[str
 
 
 def credentials_path(folder: Path, provider: str) -> Path:
-    """Path of the credentials file that a provider's stand-in writes."""
+    """Path of the credentials file that a provider's fake writes."""
     return folder / f"{provider}.credentials"
 
 
@@ -327,7 +331,7 @@ def ttl_s(lab: Lab, wanted_s: int = 5) -> int:
 
 
 def member_name(cluster: str) -> str:
-    """Of the database's Cluster there."""
+    """The name of the CloudNativePG Cluster object in this cluster."""
     return f"{DATABASE}-{cluster}"
 
 

@@ -1,4 +1,4 @@
-"""In-memory implementations ("twins") of the controller's ports, for simulation and tests.
+"""In-memory fakes (`twins`) of the controller's external interfaces (`ports`), for simulation and tests.
 
-They are deterministic, run on any clock, and pass the contract tests of the real adapters.
+The fakes are deterministic, run on any clock, and pass the contract tests of the real adapters.
 """

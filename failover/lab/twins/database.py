@@ -1,6 +1,7 @@
-"""A database in memory, with the faults that real ones were seen to have, and clients that remember what was acknowledged.
+"""An in-memory fake of a replicated database, with faults observed in real databases, and clients that track acknowledged writes.
 
-A member's log is a list of writes, and its position is their number. Nothing runs by itself: every call first catches up with the clock.
+A `member` is the database in one cluster, and a `copy` is a standby database. A member's log is a list of writes, and its
+position is the log's length. There is no background task: every call first catches up with the clock.
 """
 
 from collections.abc import Callable
@@ -19,7 +20,7 @@ from failover.model.replication import Handover, Look, MemberRole
 
 WRITE_EVERY_S = 0.5
 RECEIVER_TIMEOUT_S = 60.0
-"""A copy says that it streams for so long after its connection has died."""
+"""A standby database still reports streaming for this many seconds after its connection has died."""
 TAKES_S = {MemberRole.COPY: 3.0, MemberRole.WRITER: 2.0, MemberRole.STOPPED: 1.0}
 
 
@@ -35,11 +36,17 @@ class Write:
 
 @dataclass(slots=True)
 class MemberFaults:
-    """`dead`: nothing of it runs or answers. `unreachable`: it runs, and we cannot ask it. `cut`: no log gets in or out.
+    """The faults of one database member.
 
-    `crashed`: its instances are down, and its API answers. `hangs`: no change of role completes. `ignores`: it accepts changes,
-    and makes none. `lose_answers`: so many changes are made, and not answered. `forgets_handover`: it tells that only once.
-    `starting`: its API server answers, and its instances tell neither their role nor their settings.
+    * `dead`: nothing runs or answers.
+    * `unreachable`: the member runs, but the controller cannot reach it.
+    * `cut`: replication is cut in both directions.
+    * `crashed`: the instances are down, but the API answers.
+    * `hangs`: no role change completes.
+    * `ignores`: changes are accepted but not made.
+    * `lose_answers`: this many changes are made but not answered.
+    * `forgets_handover`: the member reports its handover only once.
+    * `starting`: the API server answers, but the instances report neither their role nor their settings.
     """
 
     dead: bool = False
@@ -57,9 +64,11 @@ class MemberFaults:
 
 @dataclass(slots=True)
 class TwinMember:
-    """`source`: whom it is told to follow; None for a writer. `due`: when its instances take up the role of its settings.
+    """The fake database in one cluster.
 
-    `strict`: it commits only with a second instance.
+    * `source`: the configured replication source; None for a writer.
+    * `due`: when the instances take up the configured role.
+    * `strict`: commits need a second instance.
     """
 
     cluster: ClusterName
@@ -108,7 +117,7 @@ class DatabaseWorld:
         self.idle = False
         """No client writes."""
         self.archive_timeout_s: float | None = None
-        """With a value, copies do not stream: they get the log once in this time, and when the writer is demoted."""
+        """If set, standby databases do not stream: they receive the log at this interval, and when the writer is demoted."""
         self.changes: list[DatabaseChange] = []
         self.on_change: Callable[[DatabaseChange], None] = lambda change: None
         """Gets each change just before it is made."""
@@ -137,7 +146,7 @@ class DatabaseWorld:
                     self.acknowledged.append(self._append(member, now.wall_of(self._at)))
 
     def clone(self, cluster: ClusterName, source: ClusterName) -> None:
-        """A person rebuilds a member as a copy."""
+        """Rebuild a database member as a standby of `source`, as a person would."""
         self.advance()
         old, log = self.members[cluster], list(self.members[source].log)
         new = TwinMember(
@@ -146,7 +155,7 @@ class DatabaseWorld:
         new.version, new.epoch, self.members[cluster] = old.version + 1, old.epoch, new
 
     def streams(self, cluster: ClusterName, writer: ClusterName) -> bool:
-        """Whether this member has just received the writer's log, directly or through another copy."""
+        """True if this database member has just received the writer's log, directly or through another standby database."""
         self.advance()
         member = self.members[cluster]
         connected = member.role is MemberRole.COPY and member.connected_at == self._at
@@ -157,7 +166,9 @@ class DatabaseWorld:
         )
 
     def elect(self, cluster: ClusterName, *, loses: int = 0) -> None:
-        """Another instance of the member takes over, which lacks its last `loses` records. Their loss is the member's own."""
+        """Fail over within one database member, to an instance that lacks the last `loses` records. Those no longer count as
+        acknowledged.
+        """
         self.advance()
         member = self.members[cluster]
         gone = set(member.log[len(member.log) - loses :] if loses else ())
@@ -249,7 +260,7 @@ class DatabaseWorld:
         self._make(member, change)
 
     def _switches_over(self, change: DatabaseChange) -> bool:
-        """Aurora demotes the writer in the same call."""
+        """True for a lossless Aurora promotion, which demotes the writer in the same call."""
         one_call = self.database.driver is Driver.AURORA_GLOBAL and not change.way.lossy
         return one_call and change.action is DatabaseAction.PROMOTE
 
@@ -306,7 +317,7 @@ class TwinDriver:
         )
 
     async def close(self) -> None:
-        """It holds no connection."""
+        """Do nothing: the fake holds no connection."""
 
     def _change(self, permit: Permit, change: DatabaseChange) -> None:
         self._world.change(change, int(permit.epoch))

@@ -1,6 +1,6 @@
-"""All objects of a twin cluster, and the requests that the product's own client sends about them.
+"""Stores a fake cluster's Kubernetes objects, and answers the requests of failover's real object client from memory.
 
-Writes follow the rules of the lab's API server. The replicas of workloads are those of the `ClusterWorld`.
+Writes follow the rules of the lab's API server. Workloads' replica counts come from the `ClusterWorld`.
 """
 
 import json
@@ -67,9 +67,9 @@ class TwinObjects:
         self._made = 100  # no object ever has version 1
         self._custom: dict[tuple[str, str], Kind] = {}
         self.applied: list[str] = []
-        """Every object that was created or changed by a request of ours, in order."""
+        """Every object that failover's requests created or changed, in order."""
         self.deleted: list[str] = []
-        """Every object that a request of ours deleted, in order."""
+        """Every object that failover's requests deleted, in order."""
         self.refused: dict[ObjectKey, str] = {}
         """Objects that an admission webhook refuses, and its sentence."""
 
@@ -170,7 +170,7 @@ class TwinObjects:
         return self._keep(kind, key, before, after, manager)
 
     def renew(self) -> None:
-        """All objects are copies now: each has another UID."""
+        """Give every object a new UID, as if it had been copied to a new cluster."""
         for key, item in self._items.items():
             metadata = {**item["metadata"], "uid": f"{item['metadata']['uid']}-copy"}
             self._items[key] = {**item, "metadata": metadata}
@@ -200,7 +200,7 @@ class TwinObjects:
         return item
 
     def _run(self, ref: WorkloadRef, spec: Object, manager: str) -> int:
-        """The workload runs so many replicas of this template. Returns its version."""
+        """Create or update the workload with this spec's replicas and template. Returns the workload's version."""
         world, replicas = self._world, spec["replicas"]
         workload = world.workloads.get(ref)
         if workload is None:

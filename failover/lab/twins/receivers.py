@@ -10,7 +10,7 @@ from failover.model.ports import Clock
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReceivedPage:
-    """`notified`: it opened its key, so a pager has woken somebody. `at`: monotonic seconds."""
+    """A delivered message. `notified`: the message opened a new alert key, so a pager woke somebody. `at`: monotonic seconds."""
 
     at: float
     notifier: str
@@ -20,9 +20,9 @@ class ReceivedPage:
 
 @dataclass(slots=True)
 class Receivers:
-    """They keep open keys as a pager does. `faults`: by notifier, the error of its next messages.
+    """Fake receivers that track open alert keys, as a pager does. `faults`: by notifier, the error for its next messages.
 
-    A message that ends in OutcomeUnknown has arrived all the same.
+    A message that raises OutcomeUnknown is still delivered.
     """
 
     clock: Clock
@@ -44,7 +44,7 @@ class Receivers:
         return self.cut_off
 
     def take(self, notifier: Notifier, message: Message) -> None:
-        """The moment in which a request arrives."""
+        """Receive a message now, and raise the error of the notifier's fault, if any."""
         error = self.faults.get(notifier.name, lambda: None)()
         if error is None or isinstance(error, OutcomeUnknown):
             place = (notifier.name, message.key)

@@ -1,4 +1,4 @@
-"""A vantage's resolver in memory. It answers from twin zones, and knows the host names of load balancers."""
+"""An in-memory DNS resolver for a vantage. It answers from the fake zones, and knows the host names of load balancers."""
 
 import zlib
 from collections.abc import Iterable
@@ -16,7 +16,7 @@ HOST_TTL_S = 60.0
 
 
 class TwinResolver:
-    """One for each vantage, since it holds that vantage's cache."""
+    """A fake resolver. Each vantage needs its own, because the resolver holds the vantage's cache."""
 
     def __init__(self, zones: Iterable[ZoneWorld], clusters: Iterable[ClusterEntry], dice: Random) -> None:
         self._zones, self._dice = list(zones), dice

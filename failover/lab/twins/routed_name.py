@@ -1,6 +1,7 @@
-"""A steered name in a twin zone: its owner's routing records and the TXT lines, and how Route 53 chooses among the records.
+"""A steered DNS name in a fake zone: the owner's routing records, failover's TXT record, and how Route 53 chooses among the
+records.
 
-The source of the choice is "How Amazon Route 53 chooses records when health checking is configured" in the Developer Guide.
+The choice follows "How Amazon Route 53 chooses records when health checking is configured" in the Developer Guide.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -34,14 +35,16 @@ class RoutedName:
     remembered: tuple[str, ...] = ()
 
     def read(self, steering: Steering) -> RecordSet:
-        """The record set that an adapter makes of it."""
+        """The record set that a DNS adapter would read from these records."""
         resting = (str(line.resting) for line in parse_memory(self.remembered).values())
         every = frozenset({OFF_CHECK, *resting, *(one.check for one in self.records)})
         checks = HealthCheckIds(every=every, off=OFF_CHECK, failing=frozenset({OFF_CHECK}))
         return steered_set(self.name, self.records, self.remembered, steering, checks)
 
     def changed(self, change: RecordChange) -> "RoutedName | None":
-        """The name after a change; None unless every member, weight, check and TXT line is as the change has read it."""
+        """Return the records after a change. None if any routing record, weight, check or TXT line differs from the change's
+        precondition.
+        """
         before = change.before
         if before is None or not before.same_data(self.read(_steering_of(before))):
             return None
@@ -79,7 +82,7 @@ class RoutedName:
 
 
 def _steering_of(held: RecordSet) -> Steering:
-    """Finds the members of clusters as the reader of this record set did."""
+    """Rebuild the mapping of set identifiers to clusters with which this record set was read."""
     own = (member for member in held.members if not member.foreign)
     return Steering(
         zone="", identifiers={one.identifier: member.value for member in own for one in member.records}
@@ -87,8 +90,9 @@ def _steering_of(held: RecordSet) -> Steering:
 
 
 def fallbacks_of(held: RecordSet, answers: Sequence[tuple[str, set[str]]]) -> Iterator[Fallback]:
-    """The members of clusters that should get no clients, and do or may. `answers`: each server that answers, with the set
-    identifiers that it gives.
+    """Yield the clusters that should get no traffic, but whose routing records are or may be served.
+
+    `answers`: each responding name server, with the set identifiers that it returns.
     """
     for member in held.members if held.answered else ():
         if member.foreign or member.value in held.answered:

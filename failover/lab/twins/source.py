@@ -7,7 +7,7 @@ from failover.model.policy import Policy
 
 
 class TwinSource(PolicySource):
-    """Never changes by itself: its owner gives the controller each policy, and sets `problems`."""
+    """A policy source that never changes by itself: the caller gives the controller each policy, and sets `problems`."""
 
     def __init__(self) -> None:
         super().__init__(Path("/dev/null"))
@@ -16,4 +16,4 @@ class TwinSource(PolicySource):
         return None
 
     def require_valid(self) -> None:
-        """Its manifests do not depend on policy files."""
+        """Do nothing: this source's manifests do not depend on policy files."""
