@@ -1,4 +1,4 @@
-"""Guards for one change of replicas: absolute, only in a cluster that answers, and no removal before replacements are ready."""
+"""Guards for one scaling change: it sets an absolute count, the cluster is reachable, and replacements are ready before a removal."""
 
 from collections.abc import Iterator
 
@@ -122,9 +122,10 @@ def _removal(step: ScaleStep, run: Run) -> Iterator[Refusal]:
 
 
 def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    """Before replicas are removed: enough are ready now in the clusters that stay (I9, I10).
+    """Refuses a removal unless the remaining clusters have enough ready replicas now (I9, I10).
 
-    Those that cannot start carry nothing. The resourceVersion of the change proves that they still wait.
+    Replicas that cannot start are exempt, since they carry no traffic. The change's resourceVersion proves that they are still
+    waiting.
     """
     if step.phase is not Phase.RELEASE or releases_stuck(step, run.plan):
         return

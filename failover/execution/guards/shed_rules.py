@@ -1,6 +1,6 @@
-"""Guards for shedding: an application may take replicas only from a later tier, and only with `onShortage: shed` (I9).
+"""Guards for shedding: an application may take capacity only from a lower-priority tier, and only with `onShortage: shed` (I9).
 
-`asking` is the application that needs room, `owner` the one that gives up replicas.
+`asking` is the application that needs capacity, and `owner` the application that gives up replicas.
 """
 
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ from failover.model.steps import ScaleStep, is_shed
 def plan_sheds(
     part: ApplicationPlan, plan: Plan, situation: GuardContext, *, automatic: bool
 ) -> Iterator[Refusal]:
-    """Refusals of all shed steps that make room for one application."""
+    """Refusals of all shed steps that free capacity for one application."""
     for step in plan.steps:
         if is_shed(step) and step.application == part.application:
             yield from shed_refusals(step, plan, situation, automatic=automatic)

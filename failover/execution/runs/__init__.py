@@ -1,1 +1,1 @@
-"""Pure: folds the journal into runs, says what a run does next, and reports on it."""
+"""Pure functions that rebuild runs from the journal, decide a run's next action, and report on runs."""

@@ -1,4 +1,6 @@
-"""Decides what a cluster's copy of the baselines holds, and what a restored journal takes from such copies."""
+"""Decides which baseline (`resting`) replica counts are backed up in each cluster, and which of these copies are used after the
+journal is restored.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

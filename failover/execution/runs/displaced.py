@@ -1,6 +1,6 @@
-"""Derives from run history the open moves: which applications were moved away from which clusters.
+"""Derives from run history what awaits failback: which applications were moved away from which clusters.
 
-A run displaces an application when it moves its clients or replicas away from a cluster. A finished failback undoes that.
+A run "displaces" an application by moving its clients or replicas away from a cluster. A finished failback undoes that.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -84,7 +84,9 @@ def summarise(run: Run, fleet: Fleet) -> RunSummary:
 
 
 def _aborted_by(run: Run) -> str:
-    """The person who aborted it. A person who superseded it goes on with the move, so automation need not keep away."""
+    """The person who aborted the run, or "". Superseding a run continues the move, so it does not count and does not delay
+    automation.
+    """
     if run.abort is None or run.abort.actor == AUTOMATION or run.abort.gives_way_to:
         return ""
     return run.abort.actor
@@ -221,7 +223,7 @@ def moved_away(runs: Sequence[Run]) -> frozenset[tuple[ClusterName, ApplicationN
 
 
 def standing_preparations(runs: Iterable[Run]) -> dict[ApplicationName, tuple[Run, ...]]:
-    """For each application, the preparations that have added replicas since a run last moved it, or removed them."""
+    """For each application, the pre-scaling runs that added replicas since the application was last moved or scaled back."""
     found: dict[ApplicationName, tuple[Run, ...]] = {}
     for run in runs:
         if run.plan.prepares:

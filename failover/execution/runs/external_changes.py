@@ -1,8 +1,8 @@
-"""Finds replica counts that another manager changed back after a run had set them. They are reported, with the manager's
-name, and never set again.
+"""Finds replica counts that another manager reverted after a run set them. failover reports that manager and never sets them
+again.
 
-A run notices by itself while it waits for added replicas to become ready. This also finds changes that come later, and
-scale-downs. The same record of our own changes completes inventories that are older than they.
+A run notices a revert itself while waiting for new replicas. This module also finds later reverts and reverted scale-downs, and
+applies failover's own changes to inventories that predate them.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -23,7 +23,7 @@ from failover.model.time import Now
 LandedScale = tuple[RunId, ScaleStep, LastWrite]
 """A change of replicas that reached its cluster: the run, its step, and the time and version of the write."""
 WATCHED = timedelta(hours=1)
-"""A later change is a new decision of somebody, and not a reaction to the run."""
+"""How long a count is watched. A later change counts as a new decision, not as a reaction to the run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +50,7 @@ class OverwrittenScale:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetBack:
-    """Somebody else's number in the place of ours. `what`: the number, in words; `value`: what it is now."""
+    """A count that another manager overwrote. `what`: describes the field. `value`: its current value."""
 
     manager: str
     what: str
@@ -94,9 +94,9 @@ class ScaleChanges:
 def with_later_scales(
     inventories: Mapping[ClusterName, ClusterInventory], changes: ScaleChanges, now: Now
 ) -> dict[ClusterName, ClusterInventory]:
-    """The inventories that are older than a change of replicas there, with that change.
+    """The inventories that predate a scaling change, with that change applied.
 
-    If such a cluster dies or falls silent before it is read again, no reading shows what it runs.
+    Needed when a cluster becomes unreachable before its next inventory.
     """
     later = [
         step
@@ -117,7 +117,7 @@ def with_later_scales(
 
 
 def with_sent_replicas(snapshot: Snapshot, runs: Sequence[Run]) -> Snapshot:
-    """The snapshot as if the changes had landed that these runs have sent, and whose answer is awaited."""
+    """The snapshot as if these runs' unanswered scale-ups had been applied."""
     sent = [
         step for run in runs for step in run.plan.scales if run.steps[step.id].state is StepState.INTENDED
     ]
@@ -159,10 +159,7 @@ def _with_added(
 def find_overwritten_scales(
     changes: ScaleChanges, inventories: Iterable[ClusterInventory], now: Now
 ) -> tuple[OverwrittenScale, ...]:
-    """Overwritten replica counts of the last hour.
-
-    Left out are workloads with a change of ours whose outcome is unknown.
-    """
+    """Replica counts overwritten in the last hour, except in workloads where failover's own change has an unknown outcome."""
     found = []
     by_cluster = {seen.cluster: seen for seen in inventories}
     for run, step, write in changes.latest(now.wall):

@@ -1,4 +1,4 @@
-"""Folds journal entries into runs. A run holds nothing that is not in the journal, so a restart loses nothing."""
+"""Rebuilds runs by replaying ("folding") journal entries. All of a run's state is in the journal, so a restart loses nothing."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
@@ -288,9 +288,9 @@ def _resumed(run: Run, event: RunResumed, entry: JournalEntry) -> Run:
 
 
 def _abort(run: Run, event: AbortRequested, entry: JournalEntry) -> Run:
-    """Request an abort, from any unfinished state. The step machine then settles what was sent, and closes the run.
+    """Request an abort, from any unfinished state. The step machine then resolves the changes already sent, and closes the run.
 
-    A run that stops already may still be superseded: then it hurries.
+    A run that is already aborting can still be superseded, which makes it stop faster.
     """
     if run.abort is not None and (run.abort.gives_way_to or not event.gives_way_to):
         return run

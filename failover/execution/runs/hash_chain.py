@@ -45,7 +45,7 @@ def genesis(install_id: str) -> str:
 
 
 def hash_of(line: Line) -> str:
-    """The hash that a line must have. The text goes in pieces: a plan of 100,000 steps would stand in memory four times."""
+    """The expected hash of a line. Hashes in chunks, to avoid holding a plan of 100,000 steps in memory four times."""
     head = _json([line.sequence, line.epoch, line.at, line.run])
     found = hashlib.sha256(line.previous_hash.encode() + head[:-1].encode() + b',"')
     for start in range(0, len(line.text), PIECE):

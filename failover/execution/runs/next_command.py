@@ -1,4 +1,4 @@
-"""Spells the command line that asks for a plan."""
+"""Builds the `failover` command line that requests a given plan."""
 
 import shlex
 from collections.abc import Iterable

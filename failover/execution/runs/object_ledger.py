@@ -1,4 +1,6 @@
-"""The ledger: objects in each cluster that failover created or adopted, by UID. Folded from the journal, so it is never ahead of it."""
+"""The ledger lists, by cluster and UID, the objects that failover created or adopted. It is built from the journal, so is never
+ahead of it.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -25,7 +27,7 @@ class ObjectLedger:
     unanswered: dict[IntentId, Intent] = field(default_factory=dict)
 
     def note_unanswered(self, event: Entry) -> None:
-        """Take in any entry: an intent to create or adopt an object, or the answer to one, however late it comes."""
+        """Track intents to create or adopt an object until their result arrives, however late. Ignores other entries."""
         if isinstance(event, IntentRecorded) and isinstance(change := event.intent.change, ObjectChange):
             row = self.owned.get(ClusterName(change.cluster), {}).get(change.object)
             if change.action is ObjectAction.APPLY and not (change.uid and row and row.uid == change.uid):
@@ -34,7 +36,7 @@ class ObjectLedger:
             self._note_applied(self.unanswered.pop(event.intent, None), event)
 
     def note(self, run: Run, effect: EffectRecorded) -> None:
-        """Take in one effect. `run`: as it is after it. Only a change of an object that landed says anything."""
+        """Record an applied object change. `run`: the run after this effect."""
         progress = run.steps.get(effect.step)
         self._note_applied(progress.intent if progress is not None else None, effect)
 
@@ -60,9 +62,7 @@ class ObjectLedger:
         self.changed.add(cluster)
 
     def note_done(self, run: Run, done: StepDone) -> None:
-        """Take in the end of a step: an object that is gone, or that failover has let go of, is no longer ours. One that has
-        passed to another application is that one's.
-        """
+        """Record a finished step: drop an object that was deleted or released, or assign it to its new application."""
         step = run.plan.by_id.get(done.step)
         if isinstance(step, WaitObjectStep):
             self._note_outcome(step, Progress.READY)
@@ -103,7 +103,7 @@ class ObjectLedger:
             self.changed.add(step.cluster)
 
     def rows(self, cluster: ClusterName) -> tuple[OwnedObject, ...]:
-        """What is ours in a cluster, in the order of creation."""
+        """The objects that failover manages in a cluster, in creation order."""
         return tuple(sorted(self.owned.get(cluster, {}).values(), key=lambda row: row.ref.rank))
 
     def __iter__(self) -> Iterator[tuple[ClusterName, Mapping[ObjectRef, OwnedObject]]]:

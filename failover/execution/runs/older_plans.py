@@ -1,4 +1,4 @@
-"""Reads the resting replicas out of a plan that an older release wrote, which has rows and steps alone."""
+"""Derives the baseline (`resting`) replicas from a plan written by an older release, which has only placements and steps."""
 
 from collections.abc import Iterator
 
