@@ -1,4 +1,4 @@
-"""Plays one seed: starts a fleet, breaks it at random, lets operators fail back, and returns what the judge and the oracles found."""
+"""Simulates one seed: starts a fleet, injects random faults, fails back, and returns the findings."""
 
 import asyncio
 import gc
@@ -68,7 +68,7 @@ PUSHES_AND_RESTART = ("policy-edited", "policy-edited", "controller-killed")
 ROTATION_COUNT = 5
 LASTING_LOSS_SHARE = 0.35
 ANY_LASTS_SHARE = 0.3
-"""Of the seeds: one more of their faults lasts, whatever its kind. That changes nothing for a crash, which is over at once."""
+"""The fraction of seeds in which one more fault of any kind lasts. No effect on a crash, which is instant."""
 ACKS_SHARE = 0.7
 
 

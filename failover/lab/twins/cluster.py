@@ -244,7 +244,7 @@ class TwinCluster:
         )
 
     def _with_pods(self, state: WorkloadState) -> WorkloadState:
-        """The state with what the pods say: only an inventory reads those."""
+        """Add pod details to a workload's state. Only an inventory reads pods."""
         workload = self._world.workloads.get(state.ref)
         if workload is None or not state.exists:
             return state
@@ -263,7 +263,7 @@ class TwinCluster:
     async def workloads_beside(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
     ) -> frozenset[str]:
-        """It uses up none of the faults that are counted in requests: those are meant for inventories and changes."""
+        """List sibling workloads. Counted faults are left for inventories and changes."""
         del rollouts  # a twin's workloads have no templates
         if self._world.faults.down or self._world.faults.revoked:
             await self._reach()
