@@ -1,7 +1,7 @@
-"""Joins the runs that together answer one loss.
+"""Groups the runs that respond to the same outage. Such a group is called an "answer".
 
-What cannot go in the first run follows in another, such as the names of a zone whose provider is down. The number of runs
-depends on timing, but each workload and record set changes only once.
+Changes that the first run cannot make follow in another, for example DNS names in a zone whose provider is down. The number of
+runs depends on timing, but each workload and record set changes only once.
 """
 
 from collections.abc import Iterable, Sequence
@@ -17,12 +17,12 @@ AnswerRuns = tuple[Run, ...]
 
 
 def moving(runs: Iterable[Run]) -> list[Run]:
-    """The runs without preparations, which no scenario asks about."""
+    """The runs without pre-scaling runs, which no scenario checks."""
     return [run for run in runs if run.plan.run_kind is not RunKind.PREPARATION]
 
 
 def joined(runs: Sequence[Run]) -> list[AnswerRuns]:
-    """All runs in order, those that together answer one loss as one answer; any other run stands alone."""
+    """Groups consecutive runs for the same outage. Any other run forms its own group."""
     answers: list[AnswerRuns] = []
     for run in runs:
         if answers and _continues_answer(answers[-1], run):
@@ -66,7 +66,7 @@ def _either(first: float | None, later: float | None) -> float | None:
 
 
 def _continues_answer(answer: AnswerRuns, run: Run) -> bool:
-    """The run does the rest of this answer."""
+    """Whether the run continues this group: same source clusters, and no change repeated."""
     before = answer[-1].plan
     same_loss = before.run_kind.answers_loss and run.plan.run_kind.answers_loss
     if not same_loss or set(before.sources) != set(run.plan.sources):

@@ -30,7 +30,7 @@ class LabCommand:
         )
 
     def finish(self, meanwhile: Callable[[], object], exit_code: int = 0) -> str:
-        """Its standard output. Raises LabError if it ends with another code."""
+        """Waits for the command and returns its standard output. Raises LabError unless it exits with `exit_code`."""
         output, errors = None, ""
         while output is None:
             meanwhile()

@@ -1,8 +1,8 @@
-"""Keeps the table of one kind of object by list and watch, and proves how fresh it is.
+"""Caches one kind of object by list and watch, and proves how fresh that cache (the "table") is.
 
-Silence proves nothing. A consistent read says which version the cluster has. Once the watch has reached that version, the table is as
-fresh as that read. Versions come from the cluster's etcd, so this holds also if the read and the watch reach different API servers.
-There the watch may lag behind the reads, so an earlier read still counts once the watch reaches it.
+A silent watch proves nothing, so a consistent read fetches the cluster's current resourceVersion. Once the watch reaches that
+version, the table is as fresh as that read. Versions come from etcd, so this also holds when the read and the watch use
+different API servers. The watch may then lag behind the reads, and an earlier read still counts when the watch reaches it.
 """
 
 import asyncio
@@ -43,7 +43,9 @@ _EVENT, _IDENTIFIED = json.Decoder(WatchEvent), json.Decoder(Identified)
 async def events(
     transport: Transport, path: str, length_s: int
 ) -> AsyncGenerator[tuple[WatchEvent, ObjectIdentity]]:
-    """Those of one watch. `path`: with a query. Raises ListExpired for a version that is too old, and any other TargetError."""
+    """Yields the events of one watch. `path` must include a query. Raises ListExpired for a version that is too old, and any other
+    TargetError.
+    """
     query = f"{path}&timeoutSeconds={length_s}"
     async with aclosing(transport.connection.lines(query, length_s + HANGS_AFTER_S)) as lines:
         async for line in lines:
@@ -64,7 +66,9 @@ async def events(
 
 
 class Stream(Generic[TableT]):
-    """`version`: from which a watch goes on; 0 if it takes a list. The table stands and ages meanwhile. Its methods raise TargetError."""
+    """Lists and watches one kind. `version`: where the next watch resumes; 0 if a new list is needed, until which the old table is
+    kept and ages. The methods raise TargetError.
+    """
 
     def __init__(
         self,
@@ -88,12 +92,12 @@ class Stream(Generic[TableT]):
         self._read_s = 0.0
 
     def forget(self) -> None:
-        """Without a proof, nobody is given the empty table."""
+        """Discards the table and its proof of freshness, so that no caller receives the empty table."""
         self.table, self.version, self.proven_mono, self._unfinished = self._make(), 0, NEVER, None
         self._asked.clear()
 
     async def list(self) -> None:
-        """Goes on with a list whose last page was late. The table is then as old as that list's first page."""
+        """Lists all objects. A list that timed out is resumed, and the table is then as old as that list's first page."""
         for left in reversed(range(LIST_ATTEMPTS_MAX)):
             began, table, progress = self._unfinished or (
                 self._clock.now().mono,
@@ -117,7 +121,9 @@ class Stream(Generic[TableT]):
                 return
 
     async def lost_changes(self, table: TableT, version: int) -> int:
-        """Right after a list: in how many objects the earlier table differs, once a watch has brought it to the same version."""
+        """Counts the objects that a watch got wrong. Called right after a list: brings the earlier `table` to the list's version,
+        and compares the two.
+        """
         if version != self.version:
             with suppress(TargetError):
                 async with aclosing(self._events(version, SHORT_WATCH_S)) as found:
@@ -147,7 +153,7 @@ class Stream(Generic[TableT]):
             self._prove()
 
     async def watch(self, length_s: int, *, until_proven: bool) -> None:
-        """One watch, with its proof if the stream gets far enough. `until_proven`: it ends with that."""
+        """Runs one watch, and proves the table fresh if the watch catches up. `until_proven`: stop after that proof."""
         began = self._clock.now().mono
         if length_s <= SHORT_WATCH_S:
             await self.ask()
@@ -165,7 +171,9 @@ class Stream(Generic[TableT]):
             await cancel_and_wait(*parts)
 
     async def _ask_later(self, length_s: int, until_proven: bool) -> None:
-        """Returns only if the watch is of no more use. One that is cut short lasts as long as if it had waited for its bookmark."""
+        """Reads the cluster's version shortly before the bookmark is due. Returns only when the watch is no longer useful; a
+        proven watch still lasts until the time of its bookmark.
+        """
         began = self._clock.now().mono
         await self._clock.sleep(length_s - ASK_BEFORE_END_S - self._read_s)
         await self.ask()

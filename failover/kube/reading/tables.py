@@ -24,17 +24,17 @@ PODS_MAX = 200_000
 EVERYTHING: PodRequests = ((CPU, 1 << 40), (MEMORY, 1 << 60), (PODS, 1 << 20))
 """The requests of a pod that cannot be read: its node then counts as full."""
 DONE = ("Succeeded", "Failed")
-"""Phases of pods that hold nothing of their node any more."""
+"""Phases of pods that no longer use their node's resources."""
 
 _IDENTIFIED, _PLACED = json.Decoder(Identified), json.Decoder(PlacedPod)
 
 
 class TooManyPods(Unavailable):
-    """The cluster is unreadable, never empty."""
+    """The cluster has more than `PODS_MAX` pods. It then counts as unreadable, never as empty."""
 
 
 class ObjectTable(Protocol[T]):
-    """`selector`: the part of a query that leaves out objects of no interest."""
+    """A cache of one kind of object. `selector`: the query parameter that filters out irrelevant objects."""
 
     kind: ClassVar[str]
     selector: ClassVar[str]
@@ -167,14 +167,14 @@ class PodTable:
         return {node: Resources.of(sums) for node, sums in self._sums.items()}
 
     def replicas(self) -> Iterator[tuple[str, Replica]]:
-        """Each with its node."""
+        """The workloads' pods, each with its node."""
         return ((self._pods[key][0], one) for key, one in self._replicas.items())
 
     def odd(self) -> list[str]:
         return list(self._odd.values())
 
     def contents(self) -> Mapping[Hashable, object]:
-        """Of a template only the labels: its raw JSON has the spacing of whatever passed it on."""
+        """The data by which tables are compared. Of a template only the labels count, because whitespace in its raw JSON can vary."""
         replicas = {
             key: (replace(one, template=None), one.template and one.template.labels)
             for key, one in self._replicas.items()
@@ -193,7 +193,7 @@ def _identity(odd: Odd) -> ObjectIdentity:
 
 
 def _key(metadata: ObjectIdentity | PodMetadata | None) -> Hashable:
-    """64 bits instead of the UID's 36 characters. A pod that names itself in no way is like no other."""
+    """A 64-bit key, to avoid storing the UID's 36 characters. A pod without UID and name gets a unique key."""
     if metadata is None or not (metadata.uid or metadata.name):
         return object()
     return hash(metadata.uid or (metadata.namespace, metadata.name))

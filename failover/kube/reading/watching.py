@@ -44,7 +44,7 @@ class WorkloadWatches:
         self._news = asyncio.Event()
 
     async def wait_for_change(self, states: Sequence[WorkloadState], within_s: float) -> None:
-        """Return once one of the workloads is no longer as in `states`, or after `within_s`. Raises nothing of the target."""
+        """Returns once a workload differs from `states`, or after `within_s`. Never raises TargetError."""
         watched = [(self._watch_of(list_path(one.ref)), one) for one in states]
         with suppress(TimeoutError):
             async with asyncio.timeout(within_s):

@@ -10,7 +10,7 @@ from typing import Any
 from failover.kube.capacity.quantities import quantity
 
 CONTROLLER = "rollouts-controller"
-"""Its field manager. It writes a Rollout back whole, and so comes to own each value that it spells another way."""
+"""Argo's field manager. It rewrites the whole Rollout, and so takes ownership of every value that it formats differently."""
 POD_HASH = "rollouts-pod-template-hash"
 TEMPLATE_HOLDERS = {
     "Deployment": "/apis/apps/v1/namespaces/{}/deployments/{}",
@@ -30,7 +30,7 @@ def holder_of(rollout: Item) -> tuple[str, str] | None:
 
 
 def holder_path(rollout: Item) -> str:
-    """ "" for a Rollout with a template of its own."""
+    """The API path of the `workloadRef` object; "" for a Rollout with its own template."""
     kind, name = holder_of(rollout) or ("", "")
     return TEMPLATE_HOLDERS.get(kind, "").format(rollout["metadata"]["namespace"], name)
 
@@ -44,7 +44,7 @@ def with_template(rollout: Item, holder: Item) -> dict[str, Any]:
 
 
 def is_unpromoted(rollout: Item) -> bool:
-    """Whether its template is not its stable version. One whose controller has yet to see a change may be."""
+    """Whether the Rollout's template differs from its stable version. May miss a change that Argo's controller has not seen yet."""
     status = rollout.get("status") or {}
     return bool(status.get("stableRS")) and status.get("stableRS") != status.get("currentPodHash")
 
@@ -64,7 +64,7 @@ def with_live_hash(service: dict[str, Any], live: Item) -> dict[str, Any]:
 
 
 def as_controller_reads(rollout: Item) -> dict[str, Any]:
-    """The Rollout, or a ScaledJob, in a form in which the controller's spelling equals the manifest's."""
+    """Normalizes a Rollout or ScaledJob, so that the controller's formatting and the manifest's compare as equal."""
     return {**rollout, "spec": _respelled(rollout.get("spec") or {}, quantities=False)}
 
 

@@ -38,9 +38,9 @@ class Claims:
         """When to ask again, in monotonic seconds."""
 
     async def judge(self, states: Sequence[WorkloadState]) -> tuple[WorkloadState, ...]:
-        """The states, with `single_writer` set where a claim says so.
+        """The states, with `single_writer` set if a mounted claim is writable by only one node.
 
-        A claim that cannot be read keeps its last answer. Without one it counts as one that only one node may write.
+        An unreadable claim keeps its last result. A claim that was never read counts as single-node.
         """
         now = self._clock.now().mono
         claims = {state.ref: _paths(state, state.claims) for state in states if not state.single_writer}

@@ -1,4 +1,8 @@
-"""Reads, suspends and resumes CronJobs and KEDA's event consumers, and keeps an apply away from the `suspend` of those that are due once."""
+"""Reads, suspends and resumes CronJobs and KEDA's event consumers.
+
+A CronJob that is "due once" must run in only one cluster. failover controls its `suspend` field, so an apply preserves the live
+value.
+"""
 
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
@@ -22,7 +26,7 @@ _UNREADABLE = (KeyError, TypeError, ValueError, AttributeError)
 
 
 class CronJobs:
-    """`send`: sends what changes something. `read_metadata`: of all objects in a list."""
+    """The CronJobs of one cluster. Writes go through `send`. `read_metadata` returns the metadata of all objects in a list."""
 
     def __init__(
         self,
@@ -47,7 +51,9 @@ class CronJobs:
             raise Unavailable(f"{target}: {ref} cannot be read ({error})", target=target) from None
 
     async def _with_jobs(self, state: CronJobState, uid: str) -> CronJobState:
-        """Its controller creates a Job, and notes that afterwards. A suspension in between keeps it from the note."""
+        """Adds Jobs that the CronJob's status lacks. Kubernetes creates a Job and then records it, and a suspension in between
+        prevents the record.
+        """
         path = f"/apis/batch/v1/namespaces/{state.ref.namespace}/jobs"
         with suppress(Forbidden, NotFound):
             for job in await self._read_metadata(path):
@@ -63,7 +69,9 @@ class CronJobs:
         return state
 
     async def set(self, permit: Permit, change: CronJobChange) -> CronJobState:
-        """A CronJob that is resumed runs its latest missed time at once, so it gets the last time first."""
+        """Suspends or resumes. Sets `lastScheduleTime` first, because a resumed CronJob immediately runs its latest missed
+        schedule.
+        """
         path, version = _path(change.object), change.resource_version
 
         async def patch(path: str, metadata: RawObject | None = None, **part: RawObject) -> RawObject:
@@ -88,7 +96,9 @@ class CronJobs:
 
 
 def with_live_suspension(sent: RawObject, live: Mapping[str, Any]) -> RawObject:
-    """The body of a CronJob. One that is due once begins suspended and keeps its state; one that no longer is runs again."""
+    """Sets `suspend` in a CronJob's body. A due-once CronJob starts suspended and then keeps its live value. When the mark is
+    removed, the manifest's value applies again.
+    """
     if _is_marked(sent):
         suspend = bool((live.get("spec") or {}).get("suspend")) if live else True
     elif live and _is_marked(live):

@@ -1,4 +1,4 @@
-"""Reads from an object's field managers and annotations whether Argo CD, Flux or Helm would put its replicas back."""
+"""Detects, from field managers and annotations, whether Argo CD, Flux or Helm would revert a change to an object's replicas."""
 
 import json
 from collections.abc import Mapping
@@ -10,7 +10,7 @@ ManagedFields = Mapping[str, Any]
 """One of `metadata.managedFields`."""
 
 OURS = "failover-e"
-"""Begins the field manager of our scale changes."""
+"""Prefix of the field manager that failover scales with."""
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 TRACKING_ID = "argocd.argoproj.io/tracking-id"
 MANAGERS = {
@@ -32,7 +32,7 @@ FLUX_LEAVES = {
     "kustomize.toolkit.fluxcd.io/reconcile": ("disabled",),
     "kustomize.toolkit.fluxcd.io/ssa": ("ifnotpresent", "ignore"),
 }
-"""Marks with which a Kustomization changes an object no more."""
+"""Labels or annotations that stop a Flux Kustomization from changing an object."""
 
 
 def tool_of(item: Mapping[str, Any]) -> tuple[Tool, str] | None:

@@ -100,7 +100,7 @@ def workload_state(
 
 
 def pod_template(item: dict[str, Any]) -> dict[str, Any]:
-    """Empty for a kind that keeps none in the usual place."""
+    """The object's pod template; empty if there is none at `spec.template`."""
     found = (item.get("spec") or {}).get("template")
     usual = isinstance(found, dict) and (
         item.get("apiVersion", "apps/v1") == "apps/v1" or _has_containers(found)
@@ -113,12 +113,12 @@ def _has_containers(template: dict[str, Any]) -> bool:
 
 
 def _generation(observed: object) -> int:
-    """A Rollout writes it as a string."""
+    """Parses `observedGeneration`, which a Rollout writes as a string."""
     return int(text) if (text := str(observed)).isdecimal() else 0
 
 
 def _as_rollout(state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
-    """A canary runs pods beyond its replicas, which add no capacity."""
+    """Adjusts the state for a Rollout. Canary pods beyond the replica count add no capacity."""
     unseen = bool((item.get("status") or {}).get(argo.HOLDER_UNSEEN))
     pending = Readiness(progress=Progress.PENDING, detail="its controller has not seen its new template")
     paused = "it has `spec.paused`, and Argo does not scale it then" if item["spec"].get("paused") else ""
@@ -134,7 +134,9 @@ def _as_rollout(state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
 
 
 def _as_custom(state: WorkloadState, status: dict[str, Any]) -> WorkloadState:
-    """Without a count of ready pods, its pods are ready once its condition `Ready` says so."""
+    """Adjusts the state for a custom kind. If the status has no ready count, all pods are ready once the condition `Ready` is
+    true.
+    """
     counts = [status[key] for key in READY_COUNTS if isinstance(status.get(key), int)]
     conditions = (one for one in status.get("conditions") or () if isinstance(one, dict))
     whole = any((one.get("type"), one.get("status")) == ("Ready", "True") for one in conditions)

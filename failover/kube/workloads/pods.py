@@ -163,10 +163,10 @@ class PodsSeen:
             found.starts_s.append(self._ago(replica.since) - self._ago(replica.scheduled))
 
     def newest(self, ref: WorkloadRef) -> Template | None:
-        """That of the workload's newest pod; None without any.
+        """The labels and spec of the workload's newest pod; None without pods.
 
-        A new replica will be like it, with everything that the cluster adds to the template: sidecars of a service mesh,
-        defaults of the namespace, overhead of the runtime, tolerations and selectors.
+        A new replica will get the same additions from the cluster: service mesh sidecars, namespace defaults, runtime overhead,
+        tolerations and selectors.
         """
         found = self._found.get(ref, PodsOfWorkload()).newest
         return found.template if found is not None else None
@@ -208,12 +208,14 @@ class PodsSeen:
         )
 
     def longest_start_s(self, ref: WorkloadRef, at_most_s: float) -> float | None:
-        """The longest start of its ready pods. Longer ones lost their readiness later: they say nothing of a start."""
+        """The longest startup time among the workload's ready pods. Times above `at_most_s` are ignored: such pods lost and
+        regained readiness later.
+        """
         found = self._found.get(ref, PodsOfWorkload()).starts_s
         return max((start for start in found if start <= at_most_s), default=None)
 
     def _ago(self, moment: float | None) -> float:
-        """In our monotonic seconds; now, for none."""
+        """Converts Unix time to monotonic seconds. None means now."""
         return self._now.mono - (0.0 if moment is None else max(0.0, self._wall - moment))
 
 

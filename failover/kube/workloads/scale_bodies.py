@@ -10,10 +10,10 @@ from failover.model.policy import WorkloadRef
 
 
 def from_number_to_number(change: ScaleChange, uid: str) -> list[dict[str, Any]]:
-    """A JSON patch of a Scale that holds as long as it is this object, with the number that the change expects.
+    """A JSON patch of a Scale, conditional on the UID and the expected replica count.
 
-    Controllers write the status of a new workload several times a second, and each time its `resourceVersion` moves. A server
-    leaves out `replicas` where it is 0.
+    `resourceVersion` is not used, because status updates of a new workload change it several times a second. The server omits
+    `replicas` when it is 0.
     """
     before = {"replicas": change.before} if change.before else {}
     return [

@@ -1,8 +1,10 @@
-"""KEDA's ScaledObject as an autoscaler.
+"""Treats KEDA's ScaledObject as an autoscaler.
 
-A HorizontalPodAutoscaler leaves a workload at 0 replicas alone, and KEDA starts it again. So a ScaledObject is paused while
-failover keeps its workload at 0. For one that scales to zero by itself, 0 may mean no load. Steps of their own pause it and
-a ScaledJob (`planner/objects/event_consumers.py`).
+Unlike a HorizontalPodAutoscaler, KEDA restarts a workload that has 0 replicas. A ScaledObject is therefore paused while
+failover keeps its workload at 0.
+
+If the ScaledObject itself scales to zero, 0 may just mean no load. Such ScaledObjects, and ScaledJobs, are paused by separate
+steps (`planner/objects/event_consumers.py`).
 """
 
 from collections.abc import Mapping
@@ -64,7 +66,7 @@ def pauses_in_standby(item: Item) -> bool:
 
 
 def is_paused_by_us(item: Item) -> bool:
-    """A pause that somebody has changed or removed is no longer ours, although our mark stays."""
+    """Whether failover's pause is intact. False if somebody changed or removed the pause, even though failover's mark remains."""
     return pause_of(item.get("kind", KIND)).items() <= _annotations(item).items()
 
 
@@ -89,7 +91,7 @@ def paused(item: Item) -> dict[str, Any]:
 
 
 def pause_patch(item: Item, replicas: int) -> dict[str, Any] | None:
-    """The merge patch that must come before its workload gets so many replicas; None if it needs none."""
+    """The merge patch that pauses or resumes a ScaledObject before its workload is scaled to `replicas`; None if none is needed."""
     if not (is_paused_by_us(item) if replicas else needs_a_pause(item)):
         return None
     notes = dict.fromkeys(PAUSE) if replicas else PAUSE

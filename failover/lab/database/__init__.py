@@ -1,1 +1,1 @@
-"""The lab's database: the twin in a process of its own, and in each region a stand-in for CloudNativePG that shows it."""
+"""The lab's database: a fake in its own process, which a fake CloudNativePG operator exposes in each region."""

@@ -1,4 +1,6 @@
-"""Stands in for CloudNativePG in one lab cluster: it hands the settings of its Cluster to the twin, and answers as an instance does."""
+"""A fake CloudNativePG operator for one lab cluster. Passes the Cluster object's settings to the fake database (the `twin`), and
+answers status requests like an instance.
+"""
 
 import asyncio
 import base64
@@ -28,7 +30,9 @@ DEFINITION = {
 
 
 class Operator:
-    """`members`: the clusters of all members, the first writer's first. `twin`: the socket of the database's process."""
+    """The operator of one cluster. `members`: the clusters of all database members, starting with the initial writer. `twin`: the
+    fake database's socket.
+    """
 
     def __init__(self, store: ObjectStore, cluster: str, members: list[str], twin: str) -> None:
         self._store, self._cluster, self._twin = store, cluster, twin
@@ -48,7 +52,7 @@ class Operator:
         self._task = asyncio.ensure_future(self._keep_reconciling())
 
     def clone_from(self, writer: str) -> None:
-        """Deletes the Cluster and creates it again as a copy of `writer`, as a person does with kubectl."""
+        """Deletes the Cluster and recreates it as a standby database of `writer`, as a person would with kubectl."""
         if self._store.peek(self._kind, DATABASE, self._name) is not None:
             self._store.delete(self._kind, DATABASE, self._name)
         self._create(writer)
@@ -73,7 +77,7 @@ class Operator:
             await asyncio.sleep(RECONCILE_EVERY_S)
 
     async def _reconcile(self) -> Look | None:
-        """None while there is no Cluster."""
+        """Syncs the Cluster with the fake database and returns the member's state; None while there is no Cluster."""
         if (item := self._store.peek(self._kind, DATABASE, self._name)) is None:
             return None
         metadata, replica = item["metadata"], item["spec"].get("replica") or {}
@@ -98,7 +102,7 @@ class Operator:
             writer.close()
 
     def _status(self, look: Look, replica: Object) -> Object:
-        """As the real one, it calls a member healthy that is fenced or cut off."""
+        """The Cluster's status. Like the real operator, reports a fenced or disconnected member as healthy."""
         status: Object = {
             "phase": "Cluster in healthy state",
             "currentPrimary": self._pod,

@@ -15,7 +15,7 @@ from failover.model.ids import ClusterName, DatabaseName
 
 
 class LabDatabase:
-    """`_objects`: the UID of each member's Cluster. Another one means that a person has created the member anew."""
+    """The fake database. `_objects`: the UID of each member's Cluster. A new UID means that a person has recreated the member."""
 
     def __init__(self, name: str, clusters: list[str]) -> None:
         members = tuple(DatabaseMember(cluster=ClusterName(one)) for one in clusters)
@@ -67,7 +67,7 @@ async def serve(config: dict[str, Any], control: Path) -> None:
 
 
 def main() -> None:
-    """Serve what the file says that the command line names."""
+    """Serves the configuration file named on the command line."""
     file = Path(sys.argv[1])
     asyncio.run(serve(json.loads(file.read_text()), file.with_suffix(".sock")))
 

@@ -1,4 +1,6 @@
-"""Asks the twin of a lab's database who writes and what is lost, and compares that with the time that the controller printed."""
+"""Asks the lab's fake database which member is the writer and which writes were really lost (the "truth"). Compares that with the
+recovery point that the controller reported (the "printed time").
+"""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -10,20 +12,22 @@ from failover.model.journal import Run
 
 
 def truth_of(lab: LabProcesses) -> dict[str, Any]:
-    """`writers`, `latest_writer`, and the `acknowledged` writes, of which that one has `lost` some from `first_lost` on."""
+    """Returns `writers`, `latest_writer`, the number of `acknowledged` writes, how many of them the latest writer has `lost`, and
+    the time of the first (`first_lost`).
+    """
     found: dict[str, Any] = lab.ask("database", {})
     return found
 
 
 def report_of(lab: LabProcesses, runs: Iterable[Run]) -> dict[str, Any]:
-    """The truth, and `safe_until`: the time in the plan of the first promotion with loss."""
+    """`truth_of`, plus `safe_until`: the recovery point in the plan of the first lossy promotion."""
     moves = (part.database for run in runs for part in run.plan.applications)
     printed = (one.safe_until for one in moves if one is not None and one.way is not None and one.way.lossy)
     return {**truth_of(lab), "safe_until": to_plain(next(printed, None))}
 
 
 def check_printed_time(report: dict[str, Any]) -> list[str]:
-    """A problem if a write is lost that no plan said might be."""
+    """Reports a problem if a write was lost that the plan had declared safe."""
     first, safe = report["first_lost"], report["safe_until"]
     if first is None or (safe is not None and datetime.fromisoformat(safe) <= datetime.fromisoformat(first)):
         return []
