@@ -1,6 +1,6 @@
-"""Reads key and token files: private ones, also where Kubernetes mounts them from a Secret.
+"""Reads key and token files and checks their owner and mode. Also accepts files that Kubernetes mounts from a Secret.
 
-No message quotes what such a file holds: messages go to terminals, into the log and into the journal.
+Messages never quote a file's content, because they reach terminals, the log and the journal.
 """
 
 import os

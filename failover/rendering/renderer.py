@@ -1,4 +1,4 @@
-"""Renders each state of a folder once, and remembers the output in memory."""
+"""Runs Helm or Kustomize on a folder, and caches the output in memory until the folder's files change."""
 
 import math
 import os
@@ -19,10 +19,10 @@ from failover.rendering.commands import MISSING, command_of, environment_of
 
 COMPLAINT_MAX = 64 * 1024
 TIMEOUT_S = 30.0
-"""Of one run of a program. The largest public charts take a few seconds."""
+"""The time limit for one run of Helm or Kustomize. The largest public charts take a few seconds."""
 TIMEOUT_VARIABLE = "FAILOVER_RENDER_TIMEOUT"
 RETRY_S = 300.0
-"""A program that failed or was too slow may do better after so long, with the same files."""
+"""A failed or timed-out rendering is retried after this time, even if the files are unchanged."""
 FOLDERS_MAX = 1000
 """Renderings that are kept; the oldest goes first."""
 
@@ -31,7 +31,7 @@ _CHANGED = Rendered(failure="changed while it was rendered: try again")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Kept:
-    """`retry_mono`: from when a failure is tried again; never where the files alone decide the result."""
+    """A cached result. `retry_mono` is when to retry a failure, or infinity if the result depends only on the files."""
 
     order: RenderOrder
     rendered: Rendered
@@ -85,7 +85,7 @@ class Renderer:
 
 
 RENDERER = Renderer()
-"""The one of this process."""
+"""The renderer shared by the whole process."""
 
 
 def load_rendered(
@@ -119,7 +119,7 @@ def _is_current(order: RenderOrder) -> bool:
 
 
 def _rendered(command: list[str], order: RenderOrder, stop: Event) -> tuple[Rendered, bool]:
-    """The result, and whether it lasts. A chart is rendered twice, to find random values and the time of day in it."""
+    """Returns the result and whether it can be cached for good. Renders a chart twice to detect random or time-dependent values."""
     first, lasting = _run(command, order, "UTC", stop)
     if first.failure or order.tool is not RenderTool.HELM:
         return first, lasting

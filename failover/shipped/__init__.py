@@ -1,6 +1,6 @@
-"""The files that the package brings along: the chart, example policies with the schema, runbooks and systemd units.
+"""Paths of the data files in the package: the Helm chart, example policies with their schema, runbooks and systemd units.
 
-In a checkout they are links to the folders at its top. No code but their paths lives here.
+In a source checkout, they are symlinks to top-level folders. No other code belongs here.
 """
 
 from pathlib import Path
@@ -11,5 +11,5 @@ CHART, POLICIES, RUNBOOKS, SYSTEMD = (
 
 
 def find_runbook(name: str) -> Path | None:
-    """By its name, with or without `.md`."""
+    """Returns the runbook with this name, given with or without `.md`, or None."""
     return next((one for one in RUNBOOKS.glob("*.md") if name in (one.name, one.stem)), None)

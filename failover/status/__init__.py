@@ -1,4 +1,5 @@
-"""The status document as a typed value, and the conditions that follow from it.
+"""Defines the status document, and derives conditions from it: findings such as "region us-east-1 is down".
 
-Pure: time comes in as an argument. Headline, exit code, metrics and pages all come from `conditions.conditions_of`.
+The code is pure and takes the time as an argument. The headline, exit code, metrics and pages all come from
+`conditions.conditions_of`.
 """

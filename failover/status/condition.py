@@ -14,7 +14,7 @@ DEFAULT: Final = None
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Condition:
-    """`summary`: a few words for the headline. `since`: None where the status does not tell. `doing`: of an outage, what is done about it."""
+    """One finding. `summary`: a few words for the headline. `since`: None if unknown. `doing`: the response to an outage."""
 
     code: str
     subject: str = ""

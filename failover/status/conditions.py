@@ -1,4 +1,4 @@
-"""Turns a status into its conditions."""
+"""Collects all conditions of a status document, merges duplicates, and downgrades "echoes": conditions that only repeat another."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -57,7 +57,10 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
 
 
 def _without_echoes(status: Status, merged: Mapping[tuple[str, str], Condition]) -> Iterator[Condition]:
-    """A controller, its vantage and its member of etcd go together. With their region they are no task, and alone only one."""
+    """Downgrades redundant conditions. For example, a controller, its vantage and its etcd member fail together.
+
+    If their region is lost, they need no task of their own. Otherwise they produce only one task.
+    """
     regions = {one["region"] for one in status["clusters"]} - {
         one["region"] for one in status["clusters"] if one["serves"]
     }
@@ -83,13 +86,13 @@ def _without_echoes(status: Status, merged: Mapping[tuple[str, str], Condition])
 
 
 def _is_all_clear(status: Status) -> bool:
-    """Whether no vantage sees a cluster fail. A freeze then only waits for its end, and needs nobody."""
+    """Whether no vantage sees a cluster fail. A freeze then ends by itself and needs no operator."""
     votes = (vote for one in status["clusters"] for signal in one["signals"] for vote in signal["votes"])
     return all(one["serves"] for one in status["clusters"]) and all(one["vote"] != Vote.DOWN for one in votes)
 
 
 def _needs_no_page(status: Status, run_id: str, conditions: Collection[Condition]) -> bool:
-    """Whether an incomplete run of automation left only what pages as a refusal, or a region that serves again."""
+    """Whether an incomplete automatic run needs no page, because a refusal already pages or the region serves again."""
     run = next(one for one in status["runs"] if one["id"] == run_id)
     if run["actor"] != "automation" or run["run_kind"] not in ("evacuation", "steering"):
         return False
@@ -119,5 +122,5 @@ def _together(first: Condition, second: Condition) -> Condition:
 
 
 def is_healthy(conditions: Iterable[Condition]) -> bool:
-    """The answer of `status --exit-code`: no condition of the present pages or warns."""
+    """Whether no condition about the fleet's current state pages or warns. This decides `status --exit-code`."""
     return all(one.severity is Severity.INFO or not one.kind.present for one in conditions)

@@ -4,9 +4,10 @@ from typing import TypedDict
 
 
 class MemberRow(TypedDict):
-    """`role`: `writer`, `copy`, `fenced`, `stopped` or `unknown`. `safe_until`: it has every write that was acknowledged before.
+    """A database member. `role`: `writer`, `copy` (standby), `fenced`, `stopped` or `unknown`. `deposed`: a former writer.
 
-    `estimated`: that time is the provider's estimate. `lag_s`: as of the writer's last answer. `deposed`: it is an old writer.
+    `safe_until`: the recovery point; the member has every write acknowledged before it. `estimated`: that time is the
+    provider's estimate. `lag_s`: as of the writer's last answer.
     """
 
     cluster: str
@@ -30,9 +31,9 @@ class FindingRow(TypedDict):
 
 
 class DatabaseRow(TypedDict):
-    """`writer`: the member that has the role or had it last. `writes`: it answers as the writer; null where nothing can be asked.
+    """A database. `writer`: the current or last primary. `writes`: whether it answers as primary; null if it cannot be queried.
 
-    `moving`: a run is changing its roles. `returns_to`: the member to which a failback brings the writer.
+    `moving`: a run is changing the members' roles. `returns_to`: the member that becomes the writer at failback.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""The words for a database's member, as `status` and the live page show them."""
+"""Formats a database member's role and recovery point for `status` and the live page."""
 
 from failover.status.database_rows import DatabaseRow, MemberRow
 
@@ -14,7 +14,7 @@ def role_text(database: DatabaseRow, member: MemberRow) -> str:
 
 
 def safe_until_text(database: DatabaseRow, member: MemberRow, at: str) -> str:
-    """Rounded down, and with its date unless that is the one of `at`."""
+    """Formats a member's recovery point, rounded down. Includes the date if it differs from the date of `at`."""
     safe = member["safe_until"]
     if member["cluster"] == database["writer"] or member["deposed"]:
         return "-"

@@ -30,7 +30,7 @@ class Leader(TypedDict):
 
 
 class LackRow(TypedDict):
-    """A `Lack` of `model/fitness.py`."""
+    """Something that a controller cannot use, such as a DNS zone. See `Lack` in `model/fitness.py`."""
 
     kind: str
     name: str
@@ -40,7 +40,10 @@ class LackRow(TypedDict):
 
 
 class ControllerRow(TypedDict):
-    """`state`: `acts`, `stands by`, `silent`, or why it cannot lead. `checked`: it has tried everything, and `lacks` is complete."""
+    """A controller. `state`: `acts` (leader), `stands by`, `silent`, or why it cannot lead.
+
+    `checked`: the controller has finished all its checks, so `lacks` is complete.
+    """
 
     holder: str
     vantage: str
@@ -57,7 +60,7 @@ class Fences(TypedDict):
 
 
 class EtcdMemberRow(TypedDict):
-    """As `StoreMember`."""
+    """An etcd member. See `StoreMember` for the fields."""
 
     address: str
     name: str
@@ -102,7 +105,7 @@ class WarmUpRow(TypedDict):
 
 
 class AlertRow(TypedDict):
-    """A finding of the health detector, or something that cannot be seen."""
+    """A finding of the health detector, or a monitoring gap."""
 
     code: str
     subject: str
@@ -317,11 +320,11 @@ class ApplicationRow(TypedDict):
     failures: NotRequired[list[FailureRow]]
     checks_passed: NotRequired[list[list[str]]]
     stopped: NotRequired[bool]
-    """It was deployed with `replicas: 0`. Also true during the deploys that stop it and start it again."""
+    """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it."""
 
 
 class DifferenceRow(TypedDict):
-    """`failing`: clusters that get clients and do not serve them."""
+    """One case of drift from the desired state. `failing`: clusters that receive traffic but do not serve it."""
 
     code: str
     subject: str
@@ -368,7 +371,7 @@ class VantageRow(TypedDict):
 
 
 class Server(TypedDict):
-    """`differs_since`: since when each of its answers was missing, or not the zone's."""
+    """A name server. `differs_since`: since when all its answers have been missing or different from the zone's records."""
 
     server: str
     answered: bool
@@ -447,7 +450,7 @@ class NotifierRow(TypedDict):
 
 
 class Status(TypedDict):
-    """Its reader adds `age_s`, `conditions`, and `controller`: `acting`, or what is wrong with the controller."""
+    """The whole document. The reader adds `age_s`, `conditions`, and `controller` (`acting`, or the controller's problem)."""
 
     schema: int
     at: str

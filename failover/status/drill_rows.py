@@ -1,4 +1,4 @@
-"""The key `drills` of the status document."""
+"""Types for the key `drills` of the status document: drill schedules, results, and measured `rto` and `rpo` objectives."""
 
 from typing import NotRequired, TypedDict
 
@@ -17,11 +17,13 @@ class PlayedDrill(TypedDict):
     outcome: str | None
     sentence: str
     to_sync: NotRequired[list[str]]
-    """Of a stranded drill whose move is closed: the applications in which changes of its drain still stand."""
+    """For a drill that could not fail back and no longer awaits failback: the applications that still have its drain's changes."""
 
 
 class DrillRow(TypedDict):
-    """A Drill of the policy. `next`: None if only people start it. `unplayed`: how many of the last were refused or missed."""
+    """A Drill in the policy. `next`: None if started only by hand. `unplayed`: how many of its latest starts were refused or
+    missed.
+    """
 
     name: str
     how: str
@@ -35,9 +37,9 @@ class DrillRow(TypedDict):
 
 
 class Measurement(TypedDict):
-    """`source`: `drill` or `incident`. `of`: the id of that drill or run. `seconds`: None if unknown.
+    """A measured time. `source`: `drill` or `incident`. `of`: the id of that drill or run. `seconds`: None if unknown.
 
-    `predicted_s`: of detection, which a drill does not play. `kept`: by the present promise.
+    `predicted_s`: the predicted detection time, which a drill does not exercise. `kept`: whether the current objective is met.
     """
 
     source: str
@@ -59,7 +61,7 @@ class ObjectiveRow(TypedDict):
 
 
 class Incident(TypedDict):
-    """`broken`: a sentence for each promise that it broke."""
+    """A measured outage. `broken` has a sentence for each missed objective."""
 
     run: str
     domain: str
@@ -68,7 +70,7 @@ class Incident(TypedDict):
 
 
 class Allowance(TypedDict):
-    """The time that detection, start of pods and TTL need, beside an `rto`. `pods_s`: None if it was never measured."""
+    """Compares an `rto` with the time needed for detection, pod startup and the DNS TTL. `pods_s` is None if never measured."""
 
     application: str
     rto_s: float
@@ -81,9 +83,10 @@ class Allowance(TypedDict):
 
 
 class Drills(TypedDict):
-    """`holds_away`: the domain of the drill under way, unless another run has moved away from it too.
+    """The state of all drills. `holds_away`: the running drill's domain, unless another run has also moved traffic from it.
 
-    `stranded`: they have ended, and not failed back. `recent`: they have ended lately. `incident`: the latest that was measured.
+    `stranded`: drills that ended without failing back. `recent`: drills that ended recently. `incident`: the latest measured
+    incident.
     """
 
     schedule: list[DrillRow]

@@ -1,4 +1,4 @@
-"""The words about drills and promised times that `failover status` and the live page share."""
+"""Formats drills and `rto` and `rpo` objectives ("promises") for `failover status` and the live page."""
 
 from failover.status.drill_rows import DrillRow, ObjectiveRow
 from failover.status.times import ago
@@ -23,7 +23,7 @@ def promised_text(promise: ObjectiveRow) -> str:
 
 
 def measured_text(promise: ObjectiveRow, source: str) -> str:
-    """`41 s + 12 s predicted`; "-" if that source has not measured it."""
+    """Formats the measurement from `source`, such as `41 s + 12 s predicted`, or "-" if there is none."""
     one = next((one for one in promise["measured"] if one["source"] == source), None)
     if one is None or one["seconds"] is None:
         return "-" if one is None else "unknown"

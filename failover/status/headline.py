@@ -23,7 +23,10 @@ OF_WRITERS = ("no-writer", "writer-stranded", "two-writers", "writer-runs-twice"
 
 
 def headline_of(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
-    """(OUTAGE, WARNING, PAUSED, RUNNING, STARTING or OK; the sentence that follows it). It always names a drill under way."""
+    """Returns the headline's first word (OUTAGE, WARNING, PAUSED, RUNNING, STARTING or OK) and its sentence.
+
+    The sentence always mentions a running drill.
+    """
     word, sentence = _worst(status, conditions)
     drill = next((one.summary for one in conditions if one.code == "drill"), "")
     return word, sentence if drill in sentence else f"{sentence} {capitalised(drill)}."

@@ -20,11 +20,11 @@ class Shown(StrEnum):
     ALERT = "alert"
     """A note that stands for all alerts of its kind."""
     NOWHERE = "nowhere"
-    """The headline or a table tells it."""
+    """Not listed, because the headline or a table already shows the condition."""
 
 
 class Rank(IntEnum):
-    """The claim of a condition on the headline: the lowest wins."""
+    """A condition's priority for the headline. The lowest value wins."""
 
     OUTAGE = 0
     HELD = 1

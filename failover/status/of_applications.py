@@ -1,4 +1,4 @@
-"""Conditions of applications: differences from the intended state, replicas, promises and schedules."""
+"""Derives the conditions of applications: drift ("differences"), replica problems, missed objectives ("promises") and schedules."""
 
 import re
 from collections.abc import Iterator
@@ -16,7 +16,7 @@ from failover.status.waiting import waiting_notes
 
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 FAILING_S = 20.0
-"""How long a published cluster may be without a ready replica before that pages: a restart is over sooner."""
+"""How long a cluster in DNS may have no ready replica before a page. A normal restart takes less time."""
 PAGE_WHEN_LASTING = ("no-replicas", "writer-runs-twice")
 """These only warn for `FAILING_S`: clusters are read at different moments, so a change by hand can briefly look like them."""
 ANSWERS_LOSS = frozenset({"preparation", "steering", "evacuation"})
@@ -24,14 +24,17 @@ MISSED_JOB_PAGES_S = 900.0
 """How long a scheduled drain, failback, rebalancing or deploy pages after it failed or was missed. Then it warns."""
 DIFFERENCES_SHOWN = 5
 _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z]|(?:A|AAAA|CNAME) )")
-"""A DNS name ends with a dot too."""
+"""Finds the end of a message's first clause, ignoring the trailing dot of a DNS name."""
 
 
 MENDED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas", "name-lacks")
 
 
 def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
-    """A dead address is one condition for each cluster, however many names hold it. The outage of a lost cluster tells the rest."""
+    """Yields the drift conditions. Dead addresses give one condition per cluster, however many DNS names contain them.
+
+    For a lost cluster, the outage condition reports the rest.
+    """
     differences, lost = (
         status.get("differences", ()),
         {name: one for one in found if not one.application for name in one.clusters},
@@ -83,7 +86,7 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
 
 
 def _only_awaits_failback(status: Status, difference: DifferenceRow) -> bool:
-    """Whether all clusters that the application has left serve again. Nobody may expect that of a drained one before its failback."""
+    """Whether all clusters that the application left serve again. A drained cluster does not count before its failback."""
     serving = {one["name"] for one in status["clusters"] if one["serves"]}
     moves = [one for one in status.get("moves", ()) if difference["application"] in one["applications"]]
     returning = len(serving) == len(status["clusters"]) and any(
@@ -98,7 +101,7 @@ def _only_awaits_failback(status: Status, difference: DifferenceRow) -> bool:
 
 
 def _paging_when_lasting(status: Status, difference: DifferenceRow) -> Condition:
-    """It pages after `FAILING_S`, once every inventory that may have shown it has been replaced by a newer one."""
+    """Returns a drift condition that pages only after `FAILING_S`, and only once newer inventories have confirmed the drift."""
     since = seconds_of(difference["since"])
     confirmed = all(
         seconds_of(one["inventory_at"]) > since for one in status["clusters"] if one["inventory_fresh"]
@@ -116,12 +119,12 @@ def _paging_when_lasting(status: Status, difference: DifferenceRow) -> Condition
 
 
 def _is_dropped(difference: DifferenceRow) -> bool:
-    """Its name has left the policy. No run takes a dead address out of it, so the outage does not tell of it."""
+    """Whether the DNS name has left the policy. No run removes its dead addresses, so the outage condition does not cover it."""
     return difference["command"].startswith(RELEASE_COMMAND)
 
 
 def of_clients(status: Status) -> Iterator[Condition]:
-    """Clients that go where failover did not send them: to a member that is off, or by means that it does not know."""
+    """Reports traffic outside failover's control: to a disabled routing record, or of a moved application without DNS names."""
     places = [
         (record["name"], place)
         for item in status["applications"]
@@ -151,7 +154,7 @@ def of_clients(status: Status) -> Iterator[Condition]:
 
 
 def of_set_back(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
-    """Replicas that a run had set, until somebody else set their number back. Those that replaced lost ones need a person."""
+    """Reports replica counts that a run set and somebody else reverted. Reverted replacement replicas need an operator."""
     lost = any(not one.idle for one in found)
     answers = list(_open_answers(status)) if lost else []
     rows = [
@@ -180,7 +183,7 @@ def of_set_back(status: Status, found: list[OutagePlace]) -> Iterator[Condition]
 
 
 def _open_answers(status: Status) -> Iterator[str]:
-    """The ids of the runs that answered a loss, unless a failback has ended that loss since."""
+    """Yields the ids of runs that responded to an outage, unless their domain has failed back since."""
     returned = set()
     for run in reversed(status["runs"]):
         if (run["run_kind"], run["state"]) == ("failback", "done"):
@@ -228,7 +231,7 @@ def of_replicas(status: Status) -> Iterator[Condition]:
 def _too_few_for_their_clients(
     status: Status, item: ApplicationRow, starved: list[StarvedRow], *, running: bool
 ) -> Condition:
-    """It offers a `sync` or a rebalancing only if that would change something."""
+    """Returns the condition for clusters with too few replicas. Suggests `sync` or `rebalance` only if that would help."""
     name, intended = item["name"], item.get("intended")
     sync = f"failover sync {name}"
     if any(one["command"] == sync and one["code"] in MENDED_BY_SYNC for one in status.get("differences", ())):
@@ -259,10 +262,10 @@ def _failed_back_since(status: Status, at: str | None) -> bool:
 
 
 def _is_past(status: Status, job: ScheduleRow) -> bool:
-    """Whether the result of a scheduled job says nothing about the present.
+    """Whether a scheduled job's result is no longer relevant.
 
-    The calendar repeats a check until it passes, so one that was only missed needs nobody. It repeats no suspended job, and none
-    that changes the fleet.
+    The scheduler repeats a check until it passes, so a missed check needs no operator. Suspended jobs and jobs that change the
+    fleet are not repeated.
     """
     if job["next"] == "suspended" or (job["job"] in CHECKS and job["result"] == "unknown (missed)"):
         return True
@@ -271,7 +274,7 @@ def _is_past(status: Status, job: ScheduleRow) -> bool:
 
 
 def of_promises(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
-    """Promises of the policy (`survives`) that the loss of a domain would break, and scheduled jobs that did not succeed."""
+    """Reports `survives` objectives that the loss of a domain would miss, and scheduled jobs that did not succeed."""
     asked = status.get("survivability") or {}
     outdated = _failed_back_since(status, asked.get("at"))
     # Failing clients have a page of their own, which ends with its cause.

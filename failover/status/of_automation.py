@@ -16,16 +16,16 @@ PARTIAL_S = 900.0
 READ_S = 30.0
 TOLD_S = 60.0
 RESTORING = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
-"""The kinds of run whose shortfall shows as missing replicas or as a difference."""
+"""The kinds of run whose incomplete work shows up as missing replicas or drift."""
 HARMLESS_IF_INCOMPLETE = ("failback", "prune", "deletion")
-"""Clients that a failback did not bring home stay where they are served. A prune or a deletion only leaves objects behind."""
+"""After an incomplete failback, clients are still served where they are. A prune or deletion only leaves objects behind."""
 AWAITS_PROBES = ("warm-up", "stale-evidence", "still-serving")
-"""A run that is halted by these rules needs nobody. If its cluster fails or cannot be judged meanwhile, that pages."""
+"""A run halted by these rules needs no operator. If its cluster fails or has no verdict meanwhile, that pages separately."""
 RESUME = ("failover resume",)
 
 
 def paused_by(pause: PauseRow) -> str:
-    """`by ada@desk since 2026-01-01 16:49:03 UTC: drill`."""
+    """Describes a pause, for example `by ada@desk since 2026-01-01 16:49:03 UTC: drill`."""
     return f"by {pause['by']} since {pause['at'][:19].replace('T', ' ')} UTC{because(pause)}"
 
 
@@ -39,7 +39,7 @@ def progress_of(run: RunRow) -> str:
 
 
 def stale_sentence(status: Status, now: float) -> str:
-    """`this status is 3 min old and no active controller is known; start one with ...`."""
+    """Explains why the status is out of date, for example because no controller leads."""
     if copy_trouble(status, now):
         return f"this controller cannot use etcd, so it changes nothing. Below is what it saw {ago(status['at'], now)} ago."
     old = f"this status is {ago(status['at'], now)} old"
@@ -49,7 +49,7 @@ def stale_sentence(status: Status, now: float) -> str:
 
 
 def of_controller(status: Status, now: float) -> Iterator[Condition]:
-    """All that holds automation back."""
+    """Yields the conditions that hold automation back, such as a missing leader, a freeze or a pause."""
     if not is_current(status):
         sentence = stale_sentence(status, now)
         yield Condition.of(
@@ -94,7 +94,7 @@ def _of_store(status: Status) -> Iterator[Condition]:
 
 
 def of_notices(status: Status) -> Iterator[Condition]:
-    """A notice tells of the past, so it never pages. That a run gives way is told only while the run is open."""
+    """Yields notices, which describe past events and never page. `run.gives-way` is reported only until the run ends."""
     ended = {run["id"] for run in status["runs"] if run["state"] not in OPEN}
     for one in status.get("notices", ()):
         if one["code"] == "run.gives-way" and one["subject"] in ended:
@@ -155,8 +155,8 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
 def _needs_a_person(status: Status, run: RunRow, now: float) -> bool:
     """Whether an incomplete run pages.
 
-    A person's command has just told that person. It pages once clients fail, or after the clusters had time to show whether
-    anything is missing. An incomplete deploy only warns while all replicas are ready and no client fails.
+    The user of a manual command has just seen its result, so the run pages only once clients fail or the clusters have had time
+    to show what is missing. An incomplete deploy only warns while all replicas are ready and no client fails.
     """
     typed = run["actor"] != "automation" and run["run_kind"] in RESTORING
     applications = [one for one in status["applications"] if one["name"] in run["applications"]]
@@ -174,7 +174,7 @@ def _has_its_replicas(application: ApplicationRow) -> bool:
 
 
 def _supersedes(later: RunRow, run: RunRow) -> bool:
-    """Whether a later run has taken on an application of an incomplete run, or has brought home what a failback left out."""
+    """Whether a later run covers an application of the incomplete run, or has completed its failback."""
     if (run["run_kind"], later["run_kind"], later["state"]) == ("failback", "failback", "done") and later[
         "domain"
     ] == run["domain"]:
@@ -234,12 +234,12 @@ def _has_one_writer(status: Status, name: str) -> bool:
 
 
 def _is_unread(run: RunRow, now: float) -> bool:
-    """Whether the differences that a deploy or a sync has left may not have been read yet."""
+    """Whether a deploy or sync ended so recently that its remaining drift may not have been detected yet."""
     return run["run_kind"] in ("deploy", "sync") and now - seconds_of(run["closed_at"]) < READ_S
 
 
 def _is_incomplete(run: RunRow) -> bool:
-    """A person's run that changed nothing has told that person."""
+    """Whether a run ended partial, or failed under automation. A manual run that changed nothing was reported to its user."""
     failed = run["state"] == "failed" and run["actor"] == "automation"
     return run["run_kind"] != "preparation" and (failed or "partial" in (run["state"], run.get("outcome")))
 

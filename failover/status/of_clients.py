@@ -1,4 +1,4 @@
-"""The condition for clients that fail, whatever the cause."""
+"""Derives the condition `clients-fail`, which reports that requests to an application fail, whatever the cause."""
 
 from collections.abc import Iterator
 
@@ -7,7 +7,7 @@ from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import FailureRow, Status
 
 TOLD_OTHERWISE = ("verdict", "no-replica")
-"""`loss`, `dead-address` and `no-replicas` tell of failures with these causes."""
+"""Causes that the conditions `loss`, `dead-address` and `no-replicas` already report."""
 ENDS_BY_ITSELF = "old-answers"
 """Resolvers still give the address of a lost cluster that has left DNS. Its loss has paged, and nobody can shorten a TTL."""
 FAILURES_NAMED = 3

@@ -1,4 +1,4 @@
-"""Conditions of controllers that could not act: each lacks a zone, a cluster, a database, a notifier or a certificate."""
+"""Reports controllers that cannot use ("lack") a DNS zone, cluster, database, notifier or certificate that a leader needs."""
 
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -15,9 +15,9 @@ def name_of(controller: ControllerRow) -> str:
 
 
 def of_fitness(status: Status) -> Iterator[Condition]:
-    """One for each controller, and one for what all of them lack.
+    """Yields one condition per controller with a problem, and one for the problems that all controllers share.
 
-    A failed reading of the acting controller has a condition of its own, which stands for the standbys too.
+    A failed read by the leader has its own condition, which also covers the standby controllers.
     """
     living = [one for one in status.get("controllers", ()) if one["state"] != "silent"]
     told = {
@@ -43,7 +43,7 @@ def of_fitness(status: Status) -> Iterator[Condition]:
 
 
 def _is_told(lack: LackRow, told: Mapping[tuple[str, str], bool]) -> bool:
-    """A warning about the acting controller's certificate does not stand for one of a standby that pages."""
+    """Whether the leader's condition covers this problem. A warning does not cover a standby controller's problem that pages."""
     return _target(lack) in told and told[_target(lack)] >= lack.get("pages", False)
 
 

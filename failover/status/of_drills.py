@@ -1,4 +1,4 @@
-"""Conditions of drills and of promised times. A drill pages only if it cannot get home."""
+"""Derives the conditions of drills and of `rto` and `rpo` objectives ("promises"). A drill pages only if it cannot fail back."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -62,7 +62,7 @@ def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
 
 
 def _of_promises(drills: Drills) -> Iterator[Condition]:
-    """An `rto` that is too short only warns: a page would refuse the drill that measures it anew."""
+    """Reports missed objectives. An `rto` that is too short only warns, because a page would block the drill that remeasures it."""
     if (incident := drills["incident"]) is not None and incident["broken"]:
         domain, day = incident["domain"], incident["began_at"][:10]
         command = f"failover report {incident['run']}"
@@ -96,7 +96,10 @@ def _is_undone_by(drill: PlayedDrill, condition: Condition) -> bool:
 
 
 def without_drill_echoes(status: Status, conditions: Iterable[Condition]) -> Iterator[Condition]:
-    """A drill answers for its own runs, also after its end. One that is halted without a pause needs a person, and pages."""
+    """Drops or downgrades conditions caused by a drill's own runs, because the drill reports them, even after it ends.
+
+    A run halted by anything but a pause needs an operator, and still pages.
+    """
     own = [run for run in status["runs"] if run["actor"].startswith(DRILL_PREFIX)]
     drills = status.get("drills")
     under_way, away = (drills["under_way"], drills["holds_away"]) if drills else (None, "")
