@@ -1,4 +1,7 @@
-"""Groups conditions into topics: one for each incident, and one for each other condition that is no consequence of an incident."""
+"""Groups conditions into alerts, called topics in the code, so that one incident pages once.
+
+Each incident gets one alert, and so does each condition that is not a consequence of an incident.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -24,7 +27,9 @@ DECISIONS = frozenset({"approval", "run-halted"})
 NEEDS = frozenset(
     {"not-moved", "refused", "run-partial", "set-back", "dead-address", "no-writer", "writer-stranded"}
 )
-"""Automation leaves something to a person. In an incident these page too, once they have outlasted its next attempts."""
+"""Conditions that automation leaves to a person. They page even during an incident, once they have outlasted automation's next
+attempts.
+"""
 CONSEQUENCES = frozenset(
     {
         *(
@@ -42,7 +47,7 @@ CONSEQUENCES = frozenset(
         *("surplus-replicas", "name-lacks", "uneven", "owed", "zone", "no-dissent"),
     }
 )
-"""They follow from any incident, although they name no place in it."""
+"""Conditions that count as consequences of any open incident, although they name no place in it."""
 CLIENTS_FAIL, NO_REPLICAS = "clients-fail", "no-replicas"
 EXPLAIN_FAILING_CLIENTS = frozenset(
     {
@@ -67,14 +72,16 @@ RESTART_S = 300.0
 WARM_UP_S = 30.0
 """A new leader finds the loss of an open incident again within this time. Until then it pages no second time."""
 NEVER_SENT = frozenset({"moving", "leader.lost", "drill", "drill-failed"})
-"""The incident tells of the first. The second is over once its controller acts again, and `no-controller` if none does.
+"""Conditions without an alert of their own.
 
-The news of a drill tells of the others."""
+The incident covers `moving`, and a drill's `NEWS` covers the two drill codes. `leader.lost` ends when its controller leads
+again, and becomes `no-controller` if none does.
+"""
 NEWS = frozenset({"drill-began", "drill-ended"})
-"""These tell of an event. Their thread stays open while the status lists the drill, so that no leader tells it again."""
+"""Notifications of events. Their thread stays open while the status lists the drill, so that no leader sends them again."""
 NEED_AFTER_S, MINOR_AFTER_S, UNCONFIRMED_AFTER_S = 10.0, 15.0, 90.0
 OVER_AFTER_S = 20.0
-"""A condition that returns sooner goes on under its open key."""
+"""How long a condition must be gone before its alert is resolved. If the condition returns sooner, the same alert continues."""
 CALM_MAX_S = 300.0
 """An incident ends once its region has been healthy for `stable`, at most for this long, or with its failback.
 
@@ -86,7 +93,7 @@ SENTENCE_MAX = 1500
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Topic:
-    """One matter that people are told of under one key. `regions`: the incidents that it belongs to."""
+    """One alert, whose messages share one key. `regions`: the incidents that the alert belongs to."""
 
     key: str
     code: str
@@ -100,7 +107,7 @@ class Topic:
     regions: tuple[str, ...] = ()
     runbook: str = ""
     begins_after_s: float | None = 0.0
-    """How long it must hold before it is sent. None: it is not sent now, but stays open if it was."""
+    """How long the alert must last before it is sent. None: do not send it now, but keep it open if it was sent."""
     ends_after_s: float = OVER_AFTER_S
     after_failback: str = ""
     """Of an incident: the last failback to its region before it began."""
@@ -109,7 +116,7 @@ class Topic:
 def topics_of(
     status: Status, conditions: Sequence[Condition], opened: Collection[Topic], *, stable_s: float
 ) -> list[Topic]:
-    """The topics that hold now. `opened`: those that people have been told of, and that are not resolved."""
+    """Return the currently active alerts. `opened`: alerts that were sent and are not yet resolved."""
     scopes = Scopes(status)
     placed = [(one, scopes.of(one)) for one in conditions]
     confirmed = {one["name"] for one in status["clusters"] if one["confirmed"]}
@@ -180,7 +187,9 @@ def _until_replicas_are_back(status: Status, topics: list[Topic], opened: Collec
 
 
 def _with_offers(status: Status, topic: Topic) -> Topic:
-    """Keeps the commands that would pass now. The details say what the others wait for, and explain each override."""
+    """Return the alert with only the commands that can run now. Its details say what the other commands wait for, and explain each
+    override.
+    """
     offers = offers_for(status, topic.commands, seconds_of(status["at"]))
     later = [one.sentence for one in offers if one.unless]
     rules = unexplained_overrides(topic.commands, " ".join(topic.details))
@@ -200,7 +209,9 @@ def _with_failing_clients(incident: Topic, conditions: Sequence[Condition]) -> T
 
 
 def _news_of_drills(status: Status) -> Iterator[Topic]:
-    """The start and the end of each drill. A person whose drill was refused has read that already."""
+    """Yield notifications for the start and end of each drill. A refused manual drill gets none, because the person has seen the
+    refusal.
+    """
     if (drills := status.get("drills")) is None:
         return
     for one in (*drills["recent"], *filter(None, [drills["under_way"]])):
@@ -236,7 +247,7 @@ def _news_of_drills(status: Status) -> Iterator[Topic]:
 
 
 def waning(topic: Topic) -> Topic:
-    """An open topic whose condition is gone, for a message that is late or repeated."""
+    """Return an open alert with a note that its condition is gone, for a late or repeated message."""
     return replace(topic, details=(WANING, *(one for one in topic.details if one != WANING)))
 
 
@@ -290,7 +301,10 @@ def _is_loss(condition: Condition) -> bool:
 
 
 def _begins_incident(condition: Condition, scope: Scope, confirmed: set[str]) -> bool:
-    """The first confirmed verdict on a whole cluster. The failure of one application must not hide the later loss of its region."""
+    """Whether a condition starts an incident: a confirmed loss or an intermittent failure of a whole cluster.
+
+    One application's failure does not, because that incident would hide the later loss of its region.
+    """
     lost = condition.code == "loss" and not confirmed.isdisjoint(scope.clusters)
     return "@" not in condition.subject and (lost or condition.code == "intermittent")
 
@@ -361,7 +375,9 @@ def _what_modes_do(modes: dict[str, str]) -> Iterator[str]:
 def _outside_incidents(
     placed: Sequence[tuple[Condition, Scope]], incidents: set[str], failing: set[str]
 ) -> Iterator[Topic]:
-    """`failing`: regions with a loss, also an unconfirmed one or that of one application."""
+    """Yield the alerts for conditions that start no incident. `failing`: regions with a loss, even if unconfirmed or of one
+    application.
+    """
     explained = {
         name
         for one, scope in placed
@@ -406,7 +422,7 @@ def _key(code: str, subject: str, severity: Severity) -> str:
 
 
 def topic_of(condition: Condition, applications: tuple[str, ...] = ()) -> Topic:
-    """The topic of one condition."""
+    """Build the alert for one condition."""
     sentence = one_line(condition.sentence, SENTENCE_MAX)
     title = one_line(condition.summary or sentence.split(". ")[0].rstrip(".:"), 140)
     return Topic(
@@ -425,7 +441,9 @@ def topic_of(condition: Condition, applications: tuple[str, ...] = ()) -> Topic:
 
 
 def without_controller(topics: Iterable[Topic], holder: str, why: str, after_s: float) -> list[Topic]:
-    """The topics of a standby that cannot lead and knows of no leader: that fact, and incidents, which nobody handles."""
+    """Return the alerts of a standby controller that cannot lead and knows of no leader: the missing leader, and the unhandled
+    incidents.
+    """
     if why == LEFT_BEHIND:
         sentence = f"Controller {holder} has come back, but {why}."
         return [
@@ -454,7 +472,7 @@ def without_controller(topics: Iterable[Topic], holder: str, why: str, after_s: 
 
 
 def _bounded(topics: Sequence[Topic], opened: set[str]) -> Iterator[Topic]:
-    """A thousand clusters with the same trouble get ten keys, and one for the rest."""
+    """Limit the alerts per code. For example, a thousand clusters with the same problem get ten alerts, plus one for the rest."""
     counts = Counter((one.code, one.severity) for one in topics if one.key in opened)
     rest: dict[tuple[str, str], list[Topic]] = {}
     for one in topics:

@@ -17,7 +17,9 @@ from failover.planner.records.moved_clients import moved_clients
 from failover.planner.steps.builder import ApplicationSteps
 
 CHECKED_RUNS = (RunKind.DRAIN, RunKind.FAILBACK, RunKind.REBALANCE, RunKind.SYNC, RunKind.SWITCH)
-"""The kinds of run that the rule binds. The answer to a loss cannot wait, and a deploy is how a failing check gets mended."""
+"""The kinds of run that a failing check can block. The response to a loss cannot wait, and a deploy is how a failing check gets
+fixed.
+"""
 
 
 def unless_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
@@ -92,10 +94,10 @@ def plan_with_failing_last(
     concerned: tuple[Application, ...],
     plan_jointly: Callable[[FleetView, tuple[Application, ...]], list[ApplicationSteps]],
 ) -> list[ApplicationSteps]:
-    """Plans a move away from the sources, in which clusters that fail a check come last.
+    """Plan a move away from the sources, using clusters that fail a check only as a last resort.
 
-    That order never holds up the answer to a loss. If it leaves more undone, the plan ignores the checks of the applications
-    that suffer from it, or else all checks.
+    This preference never blocks the response to a loss. If it leaves more applications or replicas unmoved, the plan ignores
+    the checks of the affected applications, or else all checks.
     """
     parts = plan_jointly(fleet, concerned)
     if not any(last_resorts(fleet, one) for one in concerned):

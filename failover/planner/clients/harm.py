@@ -1,4 +1,7 @@
-"""Compares two harms: clients that reach a dead address, and clients of clusters that are a few replicas short."""
+"""Decides how many replicas must be ready before traffic leaves a dead cluster.
+
+Waiting harms the clients that reach the dead address. Moving early harms the clients of clusters that are a few replicas short.
+"""
 
 from fractions import Fraction
 from math import ceil, floor
@@ -7,7 +10,7 @@ from failover.model.policy import Application, OnShortage
 from failover.planner.clients.floor import floor_replicas
 
 LEAST_READY = Fraction(2, 3)
-"""Of the demand: with fewer replicas than this, the clusters that stay could break under the clients of the lost one."""
+"""The least share of the demand that must be ready. With less, the lost cluster's traffic could overload the remaining clusters."""
 
 PATIENCE_S = 90.0
 """How long clients wait for that many replicas. Then `onShortage` decides: all but `hold` move with what is ready."""

@@ -1,4 +1,6 @@
-"""Gives `service` its inputs from a view of the fleet: the record sets of an application, and what clients need of a workload."""
+"""Builds the inputs of `service` from a `FleetView`: an application's DNS record sets, and the replicas that clients need of a
+workload.
+"""
 
 from collections.abc import Mapping
 
@@ -38,7 +40,9 @@ def need_of(
     demand: int | None = None,
     resting: Mapping[ClusterName, int] | None = None,
 ) -> Need:
-    """By default with the recorded resting replicas, and with the known demand or else their total."""
+    """Return a workload's `Need`. `resting` defaults to the recorded baseline replicas, and `demand` to the known demand or else
+    their total.
+    """
     if resting is None:
         rows = replicas_by_cluster(
             fleet.moves, application.name, workload, fleet.inventories, fleet.snapshot.now

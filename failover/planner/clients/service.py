@@ -1,6 +1,6 @@
-"""Says how well clients are served, from the record sets, the ready replicas and the demand. No plan is an input.
+"""Computes how well clients are served, from the DNS record sets, the ready replicas and the demand, independently of any plan.
 
-The planner, the permit of each removal and `status` all ask `service`.
+The planner, the permit of each removal and `status` all call `service`. `resting` and `at_rest` refer to the baseline.
 """
 
 from collections.abc import Collection, Mapping
@@ -20,9 +20,9 @@ Ready = Mapping[ClusterName, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Need:
-    """The demand and the resting replicas of one workload.
+    """The demand and the baseline replicas of one workload.
 
-    `follows_names`: only the replicas in clusters that a name answers with serve them. `each`: every cluster runs the same number.
+    `follows_names`: only replicas in clusters that DNS points to serve clients. `each`: every cluster runs the same number.
     """
 
     demand: int
@@ -44,7 +44,7 @@ class Service:
     needed: Mapping[ClusterName, Fraction]
     """The replicas that each cluster's share of the clients needs."""
     least: Mapping[ClusterName, int]
-    """Two thirds of these, or less where the cluster has less at rest."""
+    """The minimum for each cluster: two thirds of `needed`, or a smaller share if its baseline has a smaller one."""
 
     @property
     def capacity(self) -> int:
@@ -70,9 +70,10 @@ class Service:
         )
 
     def starved(self, before: "Service | None" = None) -> dict[ClusterName, int]:
-        """The clusters with too few replicas for their clients, each with the least that it needs. None was worse `before`.
+        """Return the clusters with too few replicas for their clients, each with the minimum that it needs.
 
-        A cluster that had no clients need not serve its new ones better than they were served.
+        With `before`, a cluster is listed only if it gets worse. A cluster that had no clients need not serve its new ones
+        better than they were served before.
         """
         found = {}
         for name, least in self.least.items():
@@ -86,12 +87,14 @@ class Service:
 
 
 def service(clients: Clients, need: Need, ready: Ready, *, floor: int) -> Service:
-    """`ready`: the replicas in the clusters that serve."""
+    """Compute how well a workload serves its clients with the current DNS records. `ready`: the replicas in the clusters that
+    serve.
+    """
     return service_at(clients, need, ready, clients.shares(need.resting), floor=floor)
 
 
 def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, floor: int) -> Service:
-    """The same for the shares that the names are yet to have."""
+    """Like `service`, for the traffic `shares` that DNS will have after a change."""
     if not (need.follows_names and clients.known):
         return Service(ready=ready, demand=need.demand, shares={}, needed={}, least={})
     at_rest = clients.resting_shares(need.resting)
@@ -123,7 +126,7 @@ def while_draining(clients: Clients, need: Need, sources: Collection[ClusterName
 
 
 def _at_rest(need: Need, cluster: ClusterName, shares: Shares, demand: int) -> Fraction:
-    """The share of the replicas that a cluster's clients need which it has at rest."""
+    """Return a cluster's baseline replicas divided by the replicas that its share of clients needs."""
     return need.resting[cluster] / (shares[cluster] * demand) if shares.get(cluster) else Fraction(1)
 
 

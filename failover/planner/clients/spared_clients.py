@@ -10,7 +10,10 @@ from failover.planner.steps.builder import ApplicationSteps
 
 
 def unless_clients_suffer(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
-    """Automation's answer to a loss is not asked: its replicas must start in any case, and the permit checks its DNS changes."""
+    """Return the application's part of the plan, refused if its DNS changes would make more clients fail.
+
+    Automation's response to a loss is exempt: its replicas must start in any case, and the permit checks its DNS changes.
+    """
     request = fleet.request
     if not part.plan.records or request.assume_down or (fleet.unplanned and not request.by_person):
         return part

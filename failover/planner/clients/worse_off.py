@@ -88,9 +88,10 @@ class ServedShares:
         )
 
     def _compare(self, label: str, before: Clients, after: Clients) -> Refusal | None:
-        """Only evidence refuses: a cluster that loses clients counts if it is seen to serve, one that gains some unless it is seen to fail.
+        """Return a refusal if there is evidence that clearly fewer clients would be served.
 
-        Clients do not leave a cluster that no vantage sees for one that is seen to fail: that one is to be evacuated first.
+        A cluster that loses clients counts as serving only if probes show that. A cluster that gains clients counts as serving
+        unless probes fail. Clients never move from an unobserved cluster to a failing one, which should be evacuated first.
         """
         resting = next((need.resting for need in self.needs.values()), {})
         had, gets = before.shares(resting), after.shares(resting)

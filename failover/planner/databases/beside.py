@@ -1,4 +1,7 @@
-"""Makes the writer's region an input of the target: an application beside a database has standbys in all other clusters."""
+"""Restricts the placement and DNS names of an application with `beside: true` to the region of its database's writer.
+
+All clusters outside that region become standby clusters for the application.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
@@ -31,7 +34,7 @@ def with_writers(
     writers: Mapping[DatabaseName, ClusterName | None],
     standbys: Standbys = Standbys.WARM,
 ) -> Policy:
-    """The policy as these writers restrict it."""
+    """Return the policy with each application's placement and DNS names restricted according to these writers."""
     applications = []
     for one in policy.applications:
         for use in (use for use in one.databases if use.database in decisions):
@@ -56,7 +59,9 @@ def unfenced_regions(found: Situation, writer: ClusterName | None) -> set[Region
 
 
 def _likely_writer(application: Application, found: Situation, snapshot: Snapshot) -> ClusterName:
-    """While no writer is known, the application stays where it runs. A new one begins at the first member."""
+    """Guess the writer when none is known, so that the application stays where it runs. A new application starts at the first
+    member.
+    """
     region_of, refs = found.policy.fleet.region_of, {one.ref for one in application.workloads}
 
     def replicas(member: ClusterName) -> int:

@@ -63,7 +63,9 @@ def decide(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> dict[Dat
 def _decide(
     found: Situation, request: PlanRequest, last: set[ClusterName], barred: set[ClusterName]
 ) -> Decision:
-    """`last`: members that take a planned move only if no other can. `barred`: those that take none."""
+    """Decide for one database. `last`: members that a switchover chooses only as a last resort. `barred`: members that it never
+    chooses.
+    """
     kind, state = request.run_kind, found.state
     if request.database == found.database.name and request.member is not None:
         return _commanded(found, request, request.member) if kind is not RunKind.REJOIN else stays(found)
@@ -180,7 +182,7 @@ def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterNam
 
 
 def _stranded(found: Situation, request: PlanRequest, target: ClusterName) -> str:
-    """A cluster of the writer's region that a drain of another one would leave as it is."""
+    """Return an undrained cluster that would keep serving a `beside` application in the region that the writer leaves, or ""."""
     region_of, writer = found.policy.fleet.region_of, found.state.writer
     left = region_of[writer] if writer is not None and region_of[writer] != region_of[target] else None
     clusters = (name for one in found.beside for name in one.clusters)
@@ -188,7 +190,10 @@ def _stranded(found: Situation, request: PlanRequest, target: ClusterName) -> st
 
 
 def _unpromoted(found: Situation, request: PlanRequest) -> Decision | None:
-    """A promotion was sent, and its member still answers as a copy. After a loss it is sent again, and to no other member."""
+    """Handle a member that still answers as a standby database although its promotion was sent; None in other cases.
+
+    After a loss, the promotion is sent again, and never to another member.
+    """
     record, chosen = found.state.record, found.state.writer
     if not record.pending or chosen is None or not found.answers_as(chosen, MemberRole.COPY):
         return None
@@ -208,7 +213,9 @@ def _unpromoted(found: Situation, request: PlanRequest) -> Decision | None:
 
 
 def _within_mode(decision: Decision, request: PlanRequest) -> Decision:
-    """Automation follows the strictest mode of the applications. The others get their replicas meanwhile."""
+    """Limit automation to the strictest mode of the database's applications. The other applications still get their replicas
+    meanwhile.
+    """
     found = decision.situation
     if decision.way is None or decision.target is None:
         return decision
@@ -226,7 +233,7 @@ def _within_mode(decision: Decision, request: PlanRequest) -> Decision:
 
 
 def resting_writer(decision: Decision, request: PlanRequest) -> ClusterName | None:
-    """The member that writes once every move that stays open after the plan has failed back."""
+    """Return the baseline writer: the member that writes after this plan and all remaining failbacks."""
     state = decision.situation.state
     homes = [name for name in state.record.homes if name in decision.situation.database.clusters]
     if request.run_kind in AWAY or decision.way is None:

@@ -1,4 +1,7 @@
-"""Plans what happens to a deposed writer: the fence that it is owed, and its return as a copy, which only a person asks for."""
+"""Plans the fencing and the rejoin of a deposed writer: an old primary that was replaced without being demoted.
+
+Its fencing is pending ("owed") until it is reachable. It rejoins as a standby database only when a person asks.
+"""
 
 from failover.model.database_steps import DatabaseAction, DatabaseMove, Until
 from failover.model.databases import Driver, fence_part_name, part_name
@@ -120,7 +123,9 @@ def _plan(
 
 
 def way_back(found: Situation, cluster: ClusterName) -> tuple[str, str]:
-    """A sentence on how this old writer becomes a copy, and the command for that. Where the driver cannot rewind, the command only prints or waits."""
+    """Return advice and a command for making this old writer a standby database. If the driver cannot rewind, the command only
+    prints or waits.
+    """
     member, rejoin = found.member(cluster), found.rejoin_command(cluster)
     if not why_by_hand(found, cluster):
         return "To make it a copy again:", rejoin

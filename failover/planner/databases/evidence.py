@@ -1,16 +1,16 @@
-"""Decides whether a writer that does not answer is seen to be gone. Silence alone shows nothing."""
+"""Decides whether there is evidence that a database's writer is gone. A missing response alone is not evidence."""
 
 from failover.model.replication import ELECTION_S, MemberRole
 from failover.planner.databases.situation import Situation
 
 RECEIVES_S = 20.0
-"""A copy that has received something this lately has a writer that lives."""
+"""If a standby database has received data within this time, its writer is alive."""
 
 
 def is_seen_without_writer(found: Situation) -> bool:
-    """Its own cluster has to say that no instance writes, or the copies' streams have to end.
+    """Whether the writer's own cluster reports that no instance writes, or the standby databases' replication streams have ended.
 
-    A copy that an archive feeds gets nothing for minutes from a healthy writer, so it is no witness.
+    A standby that replays from an archive is no evidence, because it may get nothing for minutes from a healthy writer.
     """
     now, writer = found.now, found.state.writer
     if writer is None:

@@ -1,4 +1,4 @@
-"""Finds what is wrong with a database now, each with the command that mends it."""
+"""Finds a database's current problems, each with the command that fixes it."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -20,11 +20,11 @@ from failover.planner.databases.switching import (
 from failover.planner.databases.writer_steps import name_change
 
 PATIENCE_S = 30.0
-"""A restart of an instance is over sooner."""
+"""The wait before a problem is reported, which is longer than an instance takes to restart."""
 MOVE_S = 50.0
-"""A demotion and a promotion together are over sooner."""
+"""The wait before a slow move is reported, which is longer than a normal demotion and promotion together."""
 DEMOTION_S = 25.0
-"""A demotion that takes longer is named."""
+"""A demotion that takes longer than this is reported."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,7 +42,10 @@ class DatabaseFinding:
 def findings_of(
     found: Situation, snapshot: Snapshot, *, moving: bool, fencing: bool, why: str = ""
 ) -> list[DatabaseFinding]:
-    """`moving`, `fencing`: a run is at work on its writer, or on an owed fence. `why`: automation's reason to promote nothing."""
+    """Return the database's problems.
+
+    `moving`, `fencing`: a run is moving the writer, or fencing an old one. `why`: automation's reason for not promoting.
+    """
     rows = [*_two_writers(found, fencing=fencing), *_deposed(found, moving=moving)]
     if not moving and not found.writes(found.state.writer):
         rows += [*_no_writer(found, why), *_diverged(found)]
@@ -87,7 +90,7 @@ def _hung_demotion(found: Situation) -> Iterator[DatabaseFinding]:
 
 
 def _no_commits(found: Situation) -> Iterator[DatabaseFinding]:
-    """A writer that acknowledges nothing is no writer to its clients, so the page `no-writer` goes on."""
+    """Report `no-writer` for a writer whose commits hang, because the effect on clients is the same."""
     writer = found.state.writer
     if writer is None or not found.writes(writer) or (since := found.member(writer).blocked_mono) is None:
         return
@@ -107,7 +110,9 @@ def _is_confirmed_lost(found: Situation, cluster: ClusterName | None) -> bool:
 
 
 def _stranded_writer(found: Situation) -> Iterator[DatabaseFinding]:
-    """Automation makes no switchover here, and the applications beside the writer serve nobody until it moves."""
+    """Report an Aurora writer in a lost region. Automation makes no switchover, and its `beside` applications serve nobody until
+    it moves.
+    """
     writer, copy = found.state.writer, found.best_copy()
     if (
         found.beside
@@ -248,7 +253,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
 
 
 def _forked_copies(found: Situation) -> list[ClusterName]:
-    """The copies of this database whose history has parted from the writer's."""
+    """Return the standby databases whose history has diverged from the writer's."""
     return [
         one.cluster
         for one in found.state.seen.members
@@ -258,7 +263,7 @@ def _forked_copies(found: Situation) -> list[ClusterName]:
 
 
 def _others(found: Situation) -> list[ClusterName]:
-    """The members that should be copies."""
+    """Return the members that should be standby databases."""
     names = found.database.clusters if not found.manual else ()
     state = found.state
     return [
