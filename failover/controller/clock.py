@@ -14,8 +14,9 @@ from failover.model.time import Now
 T = TypeVar("T")
 
 NEVER_STOPS = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-"""Linux's monotonic clock stops while the machine is suspended: after ten minutes of that, evidence would look fresh
-and a lease held. Where there is no better one it has to do.
+"""A clock that keeps counting while the machine is suspended, or the monotonic clock where there is none.
+
+Linux's monotonic clock stops during a suspend, so old evidence would look fresh and an expired lease valid.
 """
 
 

@@ -1,4 +1,4 @@
-"""Finds the outages that automation may answer: confirmed losses, and regions that fail again and again."""
+"""Finds the outages to which automation may respond: confirmed losses and flapping regions."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -18,10 +18,10 @@ from failover.planner.records.record_changes import values_of
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outage:
-    """Clusters of one region that automation may move away from.
+    """Clusters of one region that automation may move traffic away from.
 
-    `beside`: clusters that are steered away from while others of the region are evacuated. `failing_percent`: less than 100 where
-    they fail again and again, and are never confirmed to be down.
+    `beside`: these clusters only lose their traffic, while others in the region are evacuated. `failing_percent`: below 100 for
+    flapping clusters, which are never confirmed down.
     """
 
     region: RegionName
@@ -77,7 +77,7 @@ def next_outage(judgement: Judgement, fleet: Fleet) -> tuple[Outage, float] | No
 
 
 class OutageFinder:
-    """Remembers since when the clusters of each region have been falling one after the other."""
+    """Groups verdicts into outages, waiting briefly while more clusters of the same region are starting to fail."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -132,9 +132,10 @@ class OutageFinder:
         return found
 
     def _stands_by(self, subject: Subject) -> bool:
-        """Whether the cluster has none of the application's clients, and runs none of it or only beside a copy of its database.
+        """Whether the application is on standby in this cluster, so that a failing probe is expected.
 
-        The probe of a stopped application is expected to fail too.
+        That is so if the cluster gets none of its traffic, and runs either no replicas or only replicas next to a standby
+        database. A stopped application's probe is expected to fail too.
         """
         policy, observed = self._context.policy, self._context.observed
         application = next((one for one in policy.applications if one.name == subject.application), None)
@@ -171,9 +172,7 @@ class OutageFinder:
     def _region_cases(
         self, region: RegionName, entries: list[ClusterEntry], judgement: Judgement
     ) -> Iterator[Outage]:
-        """The outages of one region: clusters that are down are evacuated, those that only lost their clients are steered
-        away from.
-        """
+        """Yield a region's outages: an evacuation for clusters that are DOWN, and a steering for others that no longer serve."""
         verdicts = [(entry.name, judgement.of_cluster(entry.name)) for entry in entries]
         gone = [
             (name, item)

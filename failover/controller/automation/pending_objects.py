@@ -1,6 +1,7 @@
-"""Plans the creations and deletions that clusters missed while they were unreachable, and the versions that standbys get once a Rollout is promoted.
+"""Plans pending object changes (`debts`).
 
-A person ordered them, so they run in every `mode`. A pause stops them.
+These are the creations and deletions that a cluster missed while unreachable, and the versions that standby clusters get once a
+Rollout is promoted. A person ordered them, so they run in every `mode`. A pause stops them.
 """
 
 from collections.abc import Hashable, Iterable, Mapping
@@ -99,7 +100,7 @@ class PendingObjects(AutomationJob[tuple[Debt, ...]]):
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _note_staying(self, deletion: Deletion, plan: Plan) -> None:
-        """Takes the objects that the plan shows as staying out of the debt."""
+        """Remove the objects that the plan keeps from the pending deletion."""
         context, (part,) = self.context, plan.applications
         deletions, kept = context.releases.deletions, staying_uids(context, part.objects)
         if not kept or part.left_out is not None or deletions.ordered.get(part.application) is not deletion:

@@ -1,7 +1,7 @@
-"""Starts replacements while a loss is still being confirmed, and removes them if it does not come.
+"""Pre-scaling (`preparation`): starts replacement replicas while a loss is being confirmed, and removes them after a false alarm.
 
-Replicas take a minute to get ready in real clusters: this minute runs beside the confirmation, and not after it. A later run
-for the same applications counts on the prepared replicas, whether automation or a person starts it.
+Replicas take a minute to become ready in real clusters, so pre-scaling overlaps that minute with the confirmation. A later run
+for the same applications uses these replicas, whether automation or a person starts it.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -29,7 +29,7 @@ from failover.planner import end_preparation
 from failover.planner import plan as make_plan
 
 RETRY_S = 5.0
-"""Pause before a preparation that was refused, or a return that had to wait, is tried again."""
+"""The delay before retrying a refused pre-scaling, or a postponed removal of its replicas."""
 CATCH_UP_S = 2.0
 
 
@@ -50,7 +50,7 @@ class Preparation(AutomationJob[Suspicion]):
         self._falling: dict[RegionName, float] = {}
 
     def due(self) -> Suspicion | None:
-        """The next region to prepare for, if any."""
+        """Return the next suspected loss to pre-scale for, if any."""
         context = self.context
         if context.policy.guards.add_replicas is AddReplicas.ON_VERDICT:
             return None
@@ -109,7 +109,7 @@ class Preparation(AutomationJob[Suspicion]):
         )
 
     def clusters_with_unread_workloads(self) -> set[ClusterName]:
-        """The clusters that answer, and whose inventory lacks a workload that a preparation has created there."""
+        """Return the reachable clusters whose inventory lacks a workload that pre-scaling created there."""
         context, observed = self.context, self.context.observed
         standing = (run for runs in context.history.preparations.values() for run in runs)
         return {
@@ -123,7 +123,7 @@ class Preparation(AutomationJob[Suspicion]):
 
 
 class PreparationEnd(AutomationJob[tuple[Run, ...]]):
-    """Removes prepared replicas. `kept_s`: how long they stay after the suspicion ends, because it may come back."""
+    """Removes pre-scaled replicas. `kept_s`: how long they stay after the cluster recovers, in case it fails again."""
 
     def __init__(self, context: Context, kept_s: float) -> None:
         super().__init__(context, Attempts())
@@ -146,7 +146,7 @@ class PreparationEnd(AutomationJob[tuple[Run, ...]]):
                 self._failing_at[entry.name] = now
 
     def ended(self) -> Iterator[tuple[str, Entry]]:
-        """Aborts preparations that still send changes although one of their clusters does not fail any more."""
+        """Yield abort requests for unfinished pre-scaling runs with a source cluster that no longer fails."""
         for run in self.context.open_runs():
             if run.plan.prepares and run.abort is None and not all(map(self._fails, run.plan.sources)):
                 yield run.id, AbortRequested(actor=AUTOMATION, reason="the suspicion has ended")
@@ -156,7 +156,7 @@ class PreparationEnd(AutomationJob[tuple[Run, ...]]):
         return verdict is not None and verdict.kind.no_longer_serves
 
     def due(self) -> tuple[Run, ...] | None:
-        """Preparations to undo now: their clusters have not failed for `kept_s`, and no run needs the replicas."""
+        """Return the pre-scaling runs to undo: their clusters have not failed for `kept_s`, and no run needs the replicas."""
         context, now = self.context, self.context.now().mono
         if now - self._returning_at < RETRY_S or not any(run.plan.prepares for run in context.runs.values()):
             return None
@@ -176,7 +176,7 @@ class PreparationEnd(AutomationJob[tuple[Run, ...]]):
         )
 
     def _known(self, run: Run) -> list[ClusterName]:
-        """Its sources that are still in the policy."""
+        """Return the run's source clusters that are still in the policy."""
         named = {entry.name for entry in self.context.policy.fleet.clusters}
         return [name for name in run.plan.sources if name in named]
 
@@ -191,7 +191,7 @@ class PreparationEnd(AutomationJob[tuple[Run, ...]]):
         return Proposal(plan=plan, snapshot=snapshot)
 
     def select(self, allowed: Plan) -> Plan | None:
-        """A plan without steps runs too: it records that the preparation is over."""
+        """Accept even a plan without steps, because its run records that the pre-scaling is over."""
         return allowed if any(part.left_out is None for part in allowed.applications) else None
 
 

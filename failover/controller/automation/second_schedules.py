@@ -1,4 +1,4 @@
-"""Suspends a CronJob of `jobs: once` as soon as a second cluster answers that it is due there too."""
+"""Keeps a CronJob with `jobs: once` active in only one cluster, by suspending a duplicate as soon as a second cluster reports it."""
 
 from failover.controller.automation.attempts import Attempts
 from failover.controller.automation.jobs import AutomationJob, Proposal
@@ -26,7 +26,7 @@ class SecondSchedules(AutomationJob[ApplicationName]):
         return next((name for name in free if self.attempts.allows(name, now)), None)
 
     def _due_twice(self) -> list[ApplicationName]:
-        """By the clusters that answer."""
+        """Return the applications with a CronJob that is active in more than one reachable cluster."""
         observed, seen, found = self.context.observed, set[ObjectRef](), list[ApplicationName]()
         for cluster, inventory in observed.inventories.items():
             for state in inventory.cron_jobs if observed.reads(cluster) else ():

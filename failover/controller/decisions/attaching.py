@@ -11,7 +11,11 @@ from failover.model.journal import PersonSaid
 
 
 class WayBack(Protocol):
-    """`store`: etcd's URL. `wanted`: the process attaches the store once this controller has ended. `failure`: of the last attempt."""
+    """Reattaches a detached store to etcd.
+
+    `store`: etcd's URL. `wanted`: the process attaches the store once this controller has stopped. `failure`: the last
+    attempt's error.
+    """
 
     store: str
     wanted: bool

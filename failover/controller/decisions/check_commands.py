@@ -1,4 +1,4 @@
-"""The commands that try something with the controller's own network and credentials, and change no cluster and no published name."""
+"""Diagnostic commands that use the controller's own network and credentials. They change no cluster and no published DNS name."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -23,7 +23,7 @@ HOLD_MAX_S = 240.0
 
 
 class CheckCommands:
-    """Each verb with its method."""
+    """Handlers for the diagnostic commands. `verbs` maps each command to its handler."""
 
     def __init__(self, context: Context, notifications: Dispatcher, status: Callable[[], Status]) -> None:
         self._context, self._notifications, self._status = context, notifications, status

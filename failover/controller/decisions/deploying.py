@@ -1,4 +1,7 @@
-"""Collects the input of a deploy plan (wanted and live objects), and saves the deployed version."""
+"""Collects the input of a deploy plan (desired and live objects), and saves the deployed version.
+
+A `release` is one version of an application's objects. A `reading` is a cluster's live objects.
+"""
 
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
@@ -37,9 +40,9 @@ SEEN_S = 15.0
 def applications_to_deploy(
     context: Context, asked: tuple[ApplicationName, ...], *, by_person: bool, previous: bool = False
 ) -> tuple[ApplicationName, ...]:
-    """The applications that a deploy covers: the named ones, or all that have manifests. Raises UsageError.
+    """Return the applications that a deploy covers: the named ones, or all that have manifests. Raises UsageError.
 
-    The calendar restores what people have deployed, so it needs no manifests.
+    A scheduled deploy restores the last deployed version, so it needs no manifests.
     """
     if previous:
         return asked or tuple(sorted(context.releases.not_deleted()))
@@ -70,7 +73,7 @@ def applications_to_deploy(
 
 
 def _releases(context: Context, wanted: PlanRequest) -> tuple[Release, ...]:
-    """A person deploys what the manifests say now. The calendar restores what was deployed last, and ships nothing new."""
+    """Return the releases to deploy: the current manifests for a person, but only the last deployed version for a schedule."""
     releases = context.releases
     if wanted.previous:
         return tuple(_as_meant(context, earlier_version(context, name)) for name in wanted.applications)
@@ -80,7 +83,7 @@ def _releases(context: Context, wanted: PlanRequest) -> tuple[Release, ...]:
 
 
 def _as_meant(context: Context, release: Release) -> Release:
-    """An application that predates `together` keeps its meaning in each new version, until its policy names the field."""
+    """Keep the old behaviour in the release if the application predates `together` and its policy does not set that field."""
     predates = any(
         one.name == release.application and one.predates_together for one in context.policy.applications
     )
@@ -135,19 +138,19 @@ def earlier_version(context: Context, application: ApplicationName) -> Release:
 
 @dataclass(slots=True)
 class LiveObjectCache:
-    """Reads the live objects for a deploy, and caches the latest reading.
+    """Reads the live objects for a deploy, and caches the latest result.
 
-    Each object costs a request, so starting a plan that was just shown reuses its reading. This is safe: each change carries
-    the object's version, and is refused if the object has changed since.
+    Each object costs a request, so starting a plan that was just shown reuses the result. This is safe: each change carries the
+    object's version, and is refused if the object has changed since.
     """
 
     context: Context
     _latest: tuple[tuple[Release, ...], float, ObjectReadings] | None = None
 
     async def read(self, wanted: PlanRequest, *, seen: bool, keep: bool = False) -> ObjectReadings:
-        """The live objects of a deploy, or of the intended versions for a failback or a sync; empty for other kinds of run.
+        """Read the live objects for a deploy, or those of the desired versions for a failback, sync or switchover; otherwise ().
 
-        `seen`: a person has just seen the plan, so the cached reading may be used. `keep`: cache this reading.
+        `seen`: a person has just seen the plan, so the cache may be used. `keep`: cache this result.
         """
         if wanted.run_kind in (RunKind.FAILBACK, RunKind.SYNC, RunKind.SWITCH):
             asked = [
@@ -172,7 +175,7 @@ class LiveObjectCache:
         return found
 
     def _forget(self, at: float) -> None:
-        """Drop the cached reading once it expires: it can be large."""
+        """Drop the cached objects once they expire, because they can be large."""
         if self._latest is not None and self._latest[1] == at:
             self._latest = None
 
@@ -180,7 +183,7 @@ class LiveObjectCache:
 def snapshot_for_request(
     snapshot: Snapshot, context: Context, wanted: PlanRequest, objects: ObjectReadings
 ) -> Snapshot:
-    """The snapshot that a deploy or a removal plans with. Other runs plan with the intended versions."""
+    """Add the releases and live objects that the request needs. Runs other than deploys and removals use the desired versions."""
     if wanted.run_kind.removes_objects:
         needed = needed_by_others(context, wanted.applications, objects)
         return replace(snapshot, releases=(), objects=objects, needed=needed)
@@ -258,7 +261,7 @@ def _pending_in(part: ApplicationPlan) -> list[ClusterName]:
 
 
 def proves_a_version(context: Context, plan: Plan) -> bool:
-    """Whether a deploy needs a run even without steps: only a run that succeeds proves a version."""
+    """Whether the deploy retries a failed version. That needs a run even without steps, since only success clears the failure."""
     if plan.run_kind is not RunKind.DEPLOY:
         return False
     return any(
@@ -277,7 +280,7 @@ def _shipped(context: Context, plan: Plan) -> list[ApplicationPlan]:
 
 
 def _means_otherwise(context: Context, deployed: Release) -> bool:
-    """Whether the same objects come with other traits, such as `jobs: once` for `each`."""
+    """Whether the same objects now have different settings, such as `jobs: once` instead of `each`."""
     wanted = _version(context, deployed.application, deployed.version)
     return wanted is not None and _traits(wanted) != _traits(deployed)
 
@@ -320,11 +323,10 @@ async def save_release(context: Context, plan: Plan, actor: str) -> None:
 def needed_by_others(
     context: Context, going: Iterable[ApplicationName], objects: Sequence[ClusterObjects]
 ) -> tuple[Needed, ...]:
-    """Finds objects that remaining objects depend on, so that a removal can refuse to delete them.
+    """Find the `objects` that an application still needs in the same cluster, so that a removal can refuse to delete them.
 
-    Those of `objects` that an application needs in the same cluster, according to its last deploy.
-
-    An application that is `going` needs them only for the objects that it keeps, as in a prune.
+    Dependencies come from each application's last deploy. For an application in `going`, only the objects that it keeps count,
+    as in a prune.
     """
     going = set(going)
     found = []

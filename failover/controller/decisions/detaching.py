@@ -1,4 +1,4 @@
-"""The command `store-detach`: makes this controller's copy a store of its own, where etcd has no quorum."""
+"""The command `store-detach`: turns this controller's local copy into an independent store when etcd has no quorum."""
 
 import asyncio
 from collections.abc import Callable, Iterator

@@ -28,7 +28,7 @@ PLANNED = (
     RunKind.PRUNE,
     RunKind.HANDOVER,
 )
-"""Runs that may as well happen later."""
+"""The kinds of run that can be postponed for a failover."""
 
 
 async def stop_planned_runs(
@@ -68,11 +68,12 @@ async def stop_planned_runs(
 def gives_way_to_loss(
     run: Run, plan: Plan, lost: Collection[ClusterName], *, known_since: datetime | None, cluster_lost: bool
 ) -> bool:
-    """Whether an unfinished run stops for the loss that `plan` answers.
+    """Whether an unfinished run must stop for the outage that `plan` handles.
 
-    It does if it holds an application that the plan moves, counts on a lost cluster, or if there is too little room for what was
-    lost. A rebalancing always does. A person who started a run after the loss was known (`known_since`) wants it all the same.
-    `cluster_lost`: a whole cluster is lost. The loss of one application does not count: a drain may have caused it.
+    A run stops if it holds an application that the plan moves, relies on a lost cluster, or if capacity for the replacements is
+    short. A rebalance always stops. A run started after the loss was known (`known_since`) is deliberate and continues.
+
+    `cluster_lost`: a whole cluster is lost. The loss of one application does not count, because a drain may have caused it.
     """
     kind = run.plan.run_kind
     if kind not in PLANNED or kind is RunKind.REBALANCE:
@@ -98,7 +99,7 @@ def lost_clusters(judgement: Judgement) -> tuple[ClusterName, ...]:
 
 
 def _moving(plan: Plan) -> set[ApplicationName]:
-    """Applications that the plan changes, or would if there were room."""
+    """Return the applications that the plan changes, or would change given enough capacity."""
     owners = {step.owner for step in plan.steps if isinstance(step, ScaleStep) and step.owner is not None}
     waiting = {part.application for part in plan.applications if part.left_out is not None}
     return {*owners, *waiting, *(step.application for step in plan.steps)}
@@ -112,7 +113,7 @@ def _lacks_room(plan: Plan) -> bool:
 
 
 def _counts_on(run: Run, lost: Collection[ClusterName]) -> bool:
-    """Whether steps that are not over add replicas in a lost cluster, or wait for some there."""
+    """Whether an unfinished step adds replicas in a lost cluster, or waits for replicas there."""
     open_ = [
         step for step in run.plan.steps if run.steps[step.id].state not in (StepState.DONE, StepState.FAILED)
     ]

@@ -39,7 +39,7 @@ def find_domain(fleet: Fleet, text: str) -> Domain:
 
 
 async def complete_release(context: Context, answer: api.Data, at: datetime) -> None:
-    """Ends the pause or the cordon that a command journaled at this time has ended, if a crash came before it took effect."""
+    """Finish a `resume` or `uncordon` that was journaled at `at`, if a crash kept it from taking effect."""
     state = before = context.operator_state
     if "pause" in answer.get("ended", ()) and state.pause is not None and state.pause.at <= at:
         state = replace(state, pause=None)
@@ -50,7 +50,7 @@ async def complete_release(context: Context, answer: api.Data, at: datetime) -> 
 
 
 class HoldCommands:
-    """Each verb with its method."""
+    """Handlers for these commands. `verbs` maps each command to its handler."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -148,7 +148,7 @@ class HoldCommands:
         return str(find_domain(self._context.policy.fleet, text))
 
     def _lost_by_cordon(self, target: str) -> tuple[str, ...]:
-        """What the fleet can no longer see once this vantage has no vote; nothing for a domain."""
+        """Describe the losses that become undetectable without this vantage's vote. Empty if `target` is a domain."""
         context = self._context
         if not target.startswith(VANTAGE):
             return ()
@@ -159,7 +159,7 @@ class HoldCommands:
         return lost_by_cordon(fleet, blind, VantageName(target.removeprefix(VANTAGE)))
 
     async def cordon(self, request: api.OnTarget, caller: Caller) -> api.Data:
-        """Obey, and say what is lost by it."""
+        """Cordon the target, and warn of losses that can then no longer be detected."""
         context, target = self._context, self._cordon_target(request.target)
         warnings = self._lost_by_cordon(target)
         cordon = Cordon(target=target, by=caller.actor, reason=request.reason, at=context.now().wall)

@@ -1,4 +1,4 @@
-"""Finds the rights that a person's deploy lacks, before its first change."""
+"""Finds the Kubernetes permissions (`rights`) that a person's deploy lacks, before the deploy changes anything."""
 
 import asyncio
 from collections.abc import Iterable, Sequence
@@ -17,12 +17,12 @@ from failover.model.reasons import Refusal
 from failover.model.text import some
 
 ANSWER_MAX_S = 10.0
-"""How long one cluster may take to answer a few reviews."""
+"""How long one cluster may take to answer the access reviews."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lacking:
-    """The rights that one cluster does not grant, in words. `uid`: its identity, "" if that is not known."""
+    """The permissions that one cluster does not grant, as text. `uid`: the cluster's identity, "" if unknown."""
 
     cluster: ClusterName
     uid: str
@@ -31,7 +31,7 @@ class Lacking:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeployRights:
-    """`refusal`: stops the deploy while a cluster is `lacking`. `warnings`: where its rights amount to cluster-admin."""
+    """`refusal`: stops the deploy while a cluster is `lacking`. `warnings`: permissions that amount to cluster-admin."""
 
     lacking: tuple[Lacking, ...] = ()
     refusal: Refusal | None = None
@@ -39,7 +39,7 @@ class DeployRights:
 
 
 async def check_deploy_rights(context: Context, wanted: PlanRequest) -> DeployRights:
-    """Ask every cluster of a person's deploy. One that does not answer lacks nothing: it is owed its objects."""
+    """Check permissions in every cluster of a person's deploy. An unreachable cluster passes, and its objects stay pending."""
     if wanted.run_kind is not RunKind.DEPLOY or not wanted.by_person:
         return DeployRights()
     releases = [

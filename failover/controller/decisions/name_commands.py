@@ -1,4 +1,4 @@
-"""The command `dns release`: a name that has left the policy is no longer ours. It changes nothing in DNS."""
+"""The command `dns release`: stops managing a DNS name that was removed from the policy. No DNS record changes."""
 
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.state.caller import Caller
@@ -13,7 +13,7 @@ from failover.model.records import label_of
 
 
 class NameCommands:
-    """Each verb with its method."""
+    """Handles `dns release`. `verbs` maps the command to its handler."""
 
     def __init__(self, context: Context) -> None:
         self._context = context

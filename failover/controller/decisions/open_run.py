@@ -103,7 +103,7 @@ def outage_times(
 
 
 def _making_way(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator[tuple[str, Entry]]:
-    """Ends preparations under way for the applications of a run that opens now: its plan has their replicas."""
+    """Yield abort requests for pre-scaling runs of the new run's applications, because its plan includes their replicas."""
     names = changed_applications(plan)
     for run in runs:
         if run.plan.run_kind is RunKind.PREPARATION and run.abort is None and names & set(run.applications):
@@ -111,7 +111,7 @@ def _making_way(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator[tuple[
 
 
 def _run_id(context: Context, plan: Plan) -> RunId:
-    """A readable, unique id: kind, date and journal position. Runs that open at once wait for the same position, and count on."""
+    """Return a readable, unique id from kind, date and journal position. Runs that open concurrently get consecutive numbers."""
     stamp = context.now().wall.strftime("%m%d-%H%M%S")
     context.last_run_number = max(context.journal.head, context.last_run_number) + 1
     return RunId(f"{plan.run_kind.value[:5]}-{stamp}-{context.last_run_number}")
