@@ -1,4 +1,8 @@
-"""Puts the parts of a target together, for a failback, a `sync`, the end of a preparation, and `status`."""
+"""Computes an application's target replica counts for a failback, a `sync`, the end of pre-scaling, and `status`.
+
+`grown` adds the missing replicas, and `shrunk` then removes unneeded replacement replicas (`substitutes`). A `home` is a
+cluster being failed back to. A cluster's `Duty` says whether DNS should point to it.
+"""
 
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -25,14 +29,16 @@ from failover.planner.together.groups import published_in
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GrownTargets:
-    """The targets with all additions, before any substitute goes. `refusal`: why the application cannot return."""
+    """The targets with all additions, before any replacement replica is removed. `refusal`: why the application cannot fail back."""
 
     targets: Targets
     refusal: Refusal | None = None
 
 
 def grown(fleet: FleetView, application: Application, room: Room) -> GrownTargets:
-    """Takes the room of the additions. Automation's end of a preparation adds nothing."""
+    """Returns the targets with all additions, and reserves their capacity in `room`. The automatic end of pre-scaling adds
+    nothing.
+    """
     targets, kind = as_it_runs(fleet, application, homes_of(fleet)), fleet.request.run_kind
     if kind is RunKind.PREPARATION:
         return GrownTargets(targets=targets)
@@ -51,10 +57,11 @@ def grown(fleet: FleetView, application: Application, room: Room) -> GrownTarget
 
 
 def _room_refusal(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Refusal | None:
-    """Refuses a home that has no room for what it ran before (I26), unless substitutes hold it that wait for room themselves.
+    """Refuses a failback to a cluster that lacks the capacity for what it ran before (I26).
 
-    A workload without substitutes returns with the replicas that fit, if the room would stay too small after other workloads'
-    substitutes have gone.
+    There are two exceptions. The capacity may be held by replacement replicas that are waiting for capacity themselves. And a
+    workload without replacement replicas returns with what fits, if removing other workloads' replacements would not free
+    enough.
     """
     for target in targets.values():
         keeps = target.single or any(one.added > 0 for one in target.replicas.clusters.values())
@@ -105,8 +112,9 @@ def shrunk(
     published: Collection[ClusterName] = (),
     making_room: Collection[ClusterName] = (),
 ) -> Targets:
-    """The targets without the substitutes that nothing needs. `reached`: clusters whose replicas get clients; `published`: those
-    that keep their clients in any case.
+    """Returns the targets without unneeded replacement replicas.
+
+    `reached`: clusters whose replicas get clients. `published`: clusters that keep their clients in any case.
     """
     targets = {ref: one.copy() for ref, one in growth.targets.items()}
     if not any(
@@ -128,7 +136,9 @@ def shrunk(
 def duties_after(
     fleet: FleetView, application: Application, targets: Targets, renewed: Collection[ClusterName] = ()
 ) -> Duties:
-    """The duties of the clusters once they have these targets. None gets new clients with too few replicas for them."""
+    """Returns each cluster's DNS duty once these targets are reached. No cluster gets new clients without enough replicas for
+    them.
+    """
     outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=homes_of(fleet), renewed=renewed)
     duties = duties_of(fleet, application, outlook)
     duties = {**duties, **dict.fromkeys(too_small(fleet, application, targets, duties), Duty.EITHER)}
@@ -138,10 +148,11 @@ def duties_after(
 def _crowded_out(
     fleet: FleetView, application: Application, targets: Targets, duties: Duties
 ) -> set[ClusterName]:
-    """The clusters that a `sync` takes out of the names, because other workloads have taken the capacity that their clients need.
+    """Returns the clusters that a `sync` removes from DNS, because other workloads have taken the capacity that their clients
+    need.
 
-    Suppose that three clusters ran 4 replicas each, and one has capacity for only 1 now. It fails most of its clients, while the
-    other two could serve all. Nothing leaves while a move awaits its failback, which may free the capacity.
+    For example, three clusters ran 4 replicas each, and one now fits only 1. That cluster fails most of its clients, while the
+    other two could serve all. No cluster is removed while a move awaits failback, which may free the capacity.
     """
     short = [one for one in targets.values() if one.no_room and not (one.single or one.others_away)]
     if not short or fleet.request.run_kind is not RunKind.SYNC or fleet.snapshot.away:
@@ -186,7 +197,7 @@ def too_small(
 def _baseline_that_ran(
     fleet: FleetView, application: Application, target: Target, cluster: ClusterName
 ) -> int:
-    """Its baseline replicas, without those of a deploy that never found capacity: its clients were served without them."""
+    """Returns the cluster's baseline, less the replicas of a deploy that never found capacity: clients were served without those."""
     baseline = target.replicas.at(cluster).resting
     left_with = [
         row.ready
@@ -202,7 +213,7 @@ def _baseline_that_ran(
 
 
 def reached_by(fleet: FleetView, application: Application, duties: Duties) -> frozenset[ClusterName]:
-    """The clusters that get clients once the names follow these duties. A failback takes out only those that it empties."""
+    """Returns the clusters that get clients once DNS follows these duties. A failback removes only the clusters that it empties."""
     published = published_in(fleet, application)
     return frozenset(
         name

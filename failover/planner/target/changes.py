@@ -53,7 +53,9 @@ def changes_of(fleet: FleetView, target: Target) -> Iterator[TargetChange]:
 def _held_until_served(
     fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
 ) -> TargetChange:
-    """Without clients the autoscaler would remove the replicas again. Its minimum holds them, and goes back afterwards."""
+    """Returns a scale-up that temporarily raises the autoscaler's minimum. Otherwise the replicas would be removed before clients
+    arrive.
+    """
     row, goal = target.replicas.at(cluster), target.goal[cluster]
     former = _former_limits(fleet, cluster, state, autoscaler, row.limits)
     if goal > row.resting:
@@ -120,7 +122,9 @@ def replicas_after(fleet: FleetView, targets: Targets) -> dict[WorkloadAt, int]:
 
 
 def shrink_steps(build: Builder, change: TargetChange, needs: tuple[StepId, ...], reason: str) -> list[Step]:
-    """An autoscaler gets its limits back and shrinks with the load. It never stops the last replica."""
+    """Returns the scale-down steps. An autoscaler gets its limits back and follows the load, but never stops the last replica by
+    itself.
+    """
     steps: list[Step] = []
     if change.minimum is not None and (autoscaler := change.state.autoscaler) is not None:
         raised = max(autoscaler.min_replicas, change.after if change.added > 0 else 0)

@@ -1,4 +1,7 @@
-"""Compares the record of one workload in one cluster with its last reading: which replicas rest there, and which are ours."""
+"""Separates a workload's baseline (`resting`) replicas in a cluster from the replicas that failover added or removed.
+
+The recorded baseline is compared with the latest inventory, because a person or an autoscaler may have changed the count since.
+"""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -24,14 +27,16 @@ from failover.model.time import Now
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenMoves:
-    """`away`: clusters that an application was moved away from. Its replicas there are duplicates (I27)."""
+    """The moves that await failback. `away`: clusters that an application has left, where its replicas are duplicates (I27)."""
 
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     records: RestingRecords = field(default_factory=dict)
 
 
 class ClusterReplicas(Struct, frozen=True, kw_only=True):
-    """`current`: the resting replicas with our changes, and without an autoscaler's. `found`: see `RestingReplicas`."""
+    """`resting`: the baseline. `current`: the baseline plus failover's changes, but not an autoscaler's. `found`: see
+    `RestingReplicas`.
+    """
 
     resting: int
     current: int
@@ -45,7 +50,7 @@ class ClusterReplicas(Struct, frozen=True, kw_only=True):
 
     @property
     def added(self) -> int:
-        """Below 0 for replicas that our runs have removed."""
+        """The replicas that failover's runs have added; negative if they removed some."""
         return self.current - self.resting
 
 
@@ -57,7 +62,7 @@ def cluster_replicas(
     seen: ClusterInventory | None,
     now: Now,
 ) -> ClusterReplicas | None:
-    """None if there is neither a record nor a reading."""
+    """Returns a workload's baseline and current replicas in one cluster, or None if there is neither a record nor an inventory."""
     state = seen.workload(workload.ref) if seen is not None else None
     record = moves.records.get(workload.ref, {}).get(cluster)
     if record is None:
@@ -114,7 +119,9 @@ def _without_autoscaler(
 
 
 def _only_found(record: RestingRecord) -> int | None:
-    """The number that an earlier plan found, and no change has followed. A plan repeats it: that run may end without a record."""
+    """Returns the count that an earlier plan found, if no change followed. Each plan repeats the count: the earlier run may leave
+    no record.
+    """
     return record.resting.found if record.since is None and not record.resting.autoscaled else None
 
 
@@ -135,7 +142,9 @@ def _with_minimum(kept: ClusterReplicas, record: RestingRecord, seen: SeenNumber
 def _autoscaled(
     kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, autoscaler: Autoscaler, *, away: bool
 ) -> ClusterReplicas:
-    """The autoscaler follows the load, so only its minimum is ours, and the start of a workload that rested at 0."""
+    """Returns the counts of an autoscaled workload. Only a raised minimum, or a start from a baseline of 0, counts as failover's
+    change.
+    """
     if kept.limits is not None:
         return structs.replace(kept, current=max(kept.resting, autoscaler.min_replicas, 1))
     if not record.resting.autoscaled and kept.resting < record.set_to <= autoscaler.min_replicas:
@@ -156,7 +165,9 @@ def replicas_by_cluster(
     inventories: Mapping[ClusterName, ClusterInventory],
     now: Now,
 ) -> dict[ClusterName, ClusterReplicas]:
-    """Of the clusters of its placement that are known, and of those that have left it since they were recorded."""
+    """Returns the workload's counts in each known cluster of its placement, and in recorded clusters that have since left the
+    placement.
+    """
     names = dict.fromkeys(
         (*(rule.cluster for rule in workload.placement), *moves.records.get(workload.ref, ()))
     )
@@ -173,10 +184,10 @@ def unexplained(
     inventories: Mapping[ClusterName, ClusterInventory],
     now: Now,
 ) -> bool:
-    """Whether a workload runs a number of ours that its last record does not know. Then that record holds again.
+    """Whether a workload runs a count set by failover that its last record does not show. If so, that record applies again.
 
-    The journal has lost a run, or a cluster has come back into the placement with the replicas that it had, or after its
-    share has gone to the others.
+    This happens when the journal has lost a run, or when a cluster rejoins the placement, either with its old replicas or after
+    its share went to other clusters.
     """
     for rule in workload.placement:
         seen, record = inventories.get(rule.cluster), records.get(rule.cluster)
@@ -202,9 +213,10 @@ def spare_replicas(
     now: Now,
     failing: Collection[ClusterName] = (),
 ) -> Spares:
-    """The replicas of ours that no open move needs, as after a preparation or an aborted drain.
+    """Returns the replicas that failover added and no move awaiting failback needs, for example after pre-scaling or an aborted
+    drain.
 
-    `failing` clusters have them last: clients may have needed what ran there.
+    Replicas in `failing` clusters are the last to count as spare, because clients may have needed them.
     """
     found: dict[WorkloadAt, SpareReplicas] = {}
     for application in applications if moves.records else ():

@@ -1,4 +1,7 @@
-"""Divides a total of replicas by a placement, without regard to room: the resting replicas after a deploy or an edit during a move."""
+"""Divides a replica total by the placement rules, ignoring capacity.
+
+The result is the new baseline when a deploy or a placement edit happens while a move awaits failback.
+"""
 
 import heapq
 from collections.abc import Iterable, Mapping
@@ -15,7 +18,7 @@ def _digest(*parts: object) -> str:
 
 
 def placement_digest(workload: Workload) -> str:
-    """It changes with every edit that bears on the division."""
+    """Returns a digest that changes with every policy edit that affects how the workload's replicas are divided."""
     return _digest(
         tuple(sorted(workload.placement, key=lambda rule: rule.cluster)),
         workload.spread,
@@ -27,9 +30,10 @@ def placement_digest(workload: Workload) -> str:
 def divided(
     total: int, workload: Workload, former: Mapping[ClusterName, int], least: Mapping[ClusterName, int]
 ) -> dict[ClusterName, int]:
-    """The total over the clusters of the placement: minimums, then standbys, then by group and weight. Clusters keep their `least`.
+    """Divides `total` among the clusters: minimums, then standby replicas, then by group and weight. Each cluster keeps its
+    `least`.
 
-    Prices, free room and spreads decide nothing here. A workload that they place keeps its `former` proportions.
+    Prices, free capacity and spreads are ignored. A workload placed by those keeps its `former` proportions.
     """
     rules = sorted(workload.placement, key=lambda rule: (rule.group, -rule.weight, rule.cluster))
     found = {rule.cluster: least.get(rule.cluster, 0) for rule in rules}

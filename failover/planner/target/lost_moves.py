@@ -1,4 +1,4 @@
-"""Finds what a move has left behind after a restored journal has lost that move, and has taken the baselines from the clusters."""
+"""Finds the effects of a move that is missing from a restored journal, using the baselines recovered from the clusters."""
 
 from collections.abc import Iterator, Sequence
 
@@ -32,7 +32,7 @@ def emptied_by_lost_move(fleet: FleetView, application: Application) -> list[Clu
 def _emptied(
     fleet: FleetView, application: Application, workloads: Sequence[Workload]
 ) -> Iterator[tuple[WorkloadRef, ClusterName]]:
-    """Where these workloads have a baseline and no replicas, unless an open move explains that."""
+    """Yields each (workload, cluster) with a baseline but no replicas, unless a move awaiting failback explains that."""
     moved = (part.application for one in fleet.snapshot.displacements for part in one.plan.applications)
     if not workloads or application.name in moved:
         return

@@ -15,7 +15,7 @@ from failover.planner.together.groups import group_by_workload, runs_in_each
 
 
 def is_divided(fleet: FleetView, application: Application, target: Target) -> bool:
-    """Whether a `sync` may decide how many replicas of it each cluster runs."""
+    """Whether a `sync` may decide how many replicas of this workload each cluster runs."""
     states = (fleet.state(name, target.ref) for name in target.goal)
     return (
         target.counted
@@ -27,7 +27,9 @@ def is_divided(fleet: FleetView, application: Application, target: Target) -> bo
 
 
 def place_missing(fleet: FleetView, application: Application, targets: Targets, room: Room) -> None:
-    """Adds substitutes up to each total. Replicas that were shed for an open move wait for its failback."""
+    """Adds replacement replicas until each workload has its total. Replicas that were shed for a move wait for that move's
+    failback.
+    """
     for target in targets.values():
         missing = target.needed - sum(target.goal.values())
         if missing > 0 and is_divided(fleet, application, target):
@@ -41,9 +43,10 @@ def place_missing(fleet: FleetView, application: Application, targets: Targets, 
 
 
 def move_stuck(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Targets:
-    """The targets in which stuck replicas run, and rest, elsewhere; the same targets unless all of them find a place.
+    """Returns targets that move stuck replicas, and their baseline, to other clusters. If not all fit, returns `targets`
+    unchanged.
 
-    A cluster that would keep too few for its clients gives up all replicas of the application, and so leaves its names.
+    A cluster left with too few replicas for its clients gives up the whole application, and so is removed from DNS.
     """
     if not any(one.stuck for one in targets.values()):
         return targets
@@ -75,7 +78,7 @@ def move_stuck(fleet: FleetView, application: Application, targets: Targets, roo
 
 
 def _rest_there(target: Target, before: dict[ClusterName, int]) -> None:
-    """Resting replicas that move rest in their new cluster. Otherwise the next `sync` would move them back."""
+    """Moves the baseline along with the replicas. Otherwise the next `sync` would move the replicas back."""
     resting = target.replicas.resting
     lowered = {
         name: goal for name, goal in target.goal.items() if goal < min(before[name], resting.get(name, 0))
@@ -99,9 +102,9 @@ def _add(
     room: Room,
     closed: Collection[ClusterName] = (),
 ) -> int:
-    """Adds replicas where clients go, and where the rest of its group runs. Returns how many found room.
+    """Adds replicas in clusters that get clients and run the rest of the workload's group. Returns how many fit.
 
-    Only the replicas of a cluster that is away may take the room that another workload needs to return to its baseline.
+    Only replacements for a lost or drained cluster may use capacity that another workload needs to return to its baseline.
     """
     if not replicas:
         return 0

@@ -1,4 +1,7 @@
-"""Makes the rows by which a plan records the resting replicas. Only a deploy, a rebalancing and a `sync` of stuck replicas change them."""
+"""Builds the rows in which a plan records the baseline (`resting`) replicas.
+
+Only a deploy, a rebalance and a `sync` of stuck replicas change the baseline.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -27,7 +30,7 @@ from failover.planner.target.resting import (
 def resting_rows(
     fleet: FleetView, parts: Sequence[ApplicationPlan], steps: Sequence[Step]
 ) -> tuple[RestingReplicas, ...]:
-    """Of every workload that the plan moves or scales, or that is not at rest."""
+    """Returns the baseline rows of every workload that the plan moves or scales, or that differs from its baseline."""
     scales = [step for step in steps if isinstance(step, ScaleStep)]
     scaled, by_name = {step.workload for step in scales}, {part.application: part for part in parts}
     names = {step.application for step in steps} | {step.owner for step in scales}
@@ -59,7 +62,9 @@ def _after(fleet: FleetView, application: Application, part: ApplicationPlan | N
 
 
 def _rebalanced(item: WorkloadReplicas, part: ApplicationPlan) -> WorkloadReplicas:
-    """The replicas rest where the rebalancing puts them. Replicas beyond the total stay ours, and missing ones stay missing."""
+    """Makes the rebalanced counts the baseline. Replicas above the total still count as added by failover, and missing replicas
+    stay missing.
+    """
     rows = [row for row in part.placements if row.workload == item.workload.ref]
     after = {row.cluster: row.after for row in rows}
     if all(row.after == row.before for row in rows):
@@ -75,9 +80,9 @@ def _rebalanced(item: WorkloadReplicas, part: ApplicationPlan) -> WorkloadReplic
 def _deployed(
     fleet: FleetView, application: Application, resting: BaselineRows, part: ApplicationPlan
 ) -> BaselineRows:
-    """In a quiet fleet the replicas rest where the deploy puts them. During a move they follow from the total and the placement.
+    """Returns the baselines after a deploy: normally the deployed counts, but during a move the total divided by the placement.
 
-    While the total stays the same, a workload that is not at rest keeps its record.
+    If the total is unchanged, a workload that differs from its baseline keeps its record.
     """
     quiet = not any(
         (name, application.name) in fleet.snapshot.away or fleet.kind(name).no_longer_serves

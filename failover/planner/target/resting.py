@@ -1,4 +1,7 @@
-"""Works out the resting replicas of an application: what ran before the first move, unless a person, a deploy or an edit says otherwise."""
+"""Works out an application's baseline (`resting`) replicas, to which a failback returns.
+
+The baseline is what ran before the first move, unless a person, a deploy or a placement edit has changed it since.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
@@ -25,7 +28,7 @@ Baseline = dict[ClusterName, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadReplicas:
-    """The resting and the current replicas of a workload, by cluster. `derived`: see `RestingReplicas`."""
+    """The baseline and current replicas of a workload, by cluster. `derived`: see `RestingReplicas`."""
 
     workload: Workload
     clusters: Mapping[ClusterName, ClusterReplicas]
@@ -43,7 +46,7 @@ class WorkloadReplicas:
         return self.clusters.get(cluster, _NONE)
 
     def with_resting(self, resting: Mapping[ClusterName, int]) -> "WorkloadReplicas":
-        """With other resting replicas in these clusters."""
+        """Returns a copy with a new baseline in these clusters."""
         changed = {name: structs.replace(self.at(name), resting=number) for name, number in resting.items()}
         return replace(self, clusters={**self.clusters, **changed})
 
@@ -53,7 +56,7 @@ BaselineRows = dict[WorkloadRef, WorkloadReplicas]
 
 
 def resting_of(fleet: FleetView, application: Application) -> BaselineRows:
-    """Of each workload. Time windows make no difference."""
+    """Returns the baseline and current replicas of each workload. Time windows are ignored."""
     return dict(fleet.once(_resting, application))
 
 
@@ -79,7 +82,7 @@ def _resting(fleet: FleetView, application: Application) -> BaselineRows:
 
 
 def _rests_in_standbys(item: WorkloadReplicas) -> bool:
-    """Whether its database's writer has left the clusters in which it has rested."""
+    """Whether the workload's baseline is in clusters that its database's writer has left."""
     rules = item.workload.placement
     return all(rule.cluster in item.clusters for rule in rules) and any(
         rule.group >= STANDBY_GROUPS and item.at(rule.cluster).resting > (rule.max_replicas or 0)
@@ -103,9 +106,10 @@ def written_total(fleet: FleetView, workload: Workload) -> int | None:
 
 
 def _with_wiped(fleet: FleetView, application: Application, item: WorkloadReplicas) -> WorkloadReplicas:
-    """A cluster that has lost the workload, as with its namespace, rests at its share of what the manifests' total lacks.
+    """Restores the baseline of a cluster that lost the workload, for example when its namespace was deleted.
 
-    Replicas that people have added elsewhere do not make up for it.
+    The cluster gets its share of the replicas missing from the manifests' total. Replicas that people added elsewhere do not
+    reduce that share.
     """
     workload = item.workload
     written = written_total(fleet, workload)
@@ -139,7 +143,7 @@ def _with_wiped(fleet: FleetView, application: Application, item: WorkloadReplic
 def _with_unread_sources(
     fleet: FleetView, application: Application, item: WorkloadReplicas
 ) -> WorkloadReplicas:
-    """Sources that were never read ran what the demand lacks elsewhere."""
+    """Estimates the baseline of source clusters that were never read, as the demand less the other clusters' baselines."""
     workload = item.workload
     unread = [
         rule
@@ -176,7 +180,9 @@ def _without_standbys(
 
 
 def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
-    """The total to divide anew; None while the record holds. A cluster outside the placement that rests at 0 does not count."""
+    """Returns the total to divide again, or None while the record is valid. Ignores clusters outside the placement with a baseline
+    of 0.
+    """
     records = fleet.moves.records.get(item.workload.ref)
     if not records:
         return None
@@ -211,9 +217,9 @@ def has_unknown_total(fleet: FleetView, item: WorkloadReplicas) -> bool:
 def divided_anew(
     fleet: FleetView, application: Application, resting: BaselineRows, totals: Mapping[WorkloadRef, int]
 ) -> BaselineRows:
-    """Divides these totals by the placement. Every cluster that gets a workload of a group gets all of it.
+    """Divides these totals by the placement. A cluster that gets one workload of a group gets the whole group.
 
-    A single writer stays where it rests, and with it the group that it binds. So does a number that a person has set.
+    A single writer stays in its baseline cluster, together with the group bound to it. A count that a person has set stays too.
     """
     found = dict(resting)
     groups = groups_of(
@@ -282,13 +288,10 @@ def _divided(
 
 
 def within_capacity(fleet: FleetView, workload: Workload, before: Baseline, after: Baseline) -> Baseline:
-    """Keeps the baseline that an edit of the placement gives a workload within the capacity of each cluster.
+    """Returns the baseline `after` a placement edit, with replicas that do not fit moved to other clusters that run the workload.
 
-    Weights may give a full cluster more replicas than fit beside the baselines of other workloads. Those could then never return.
-
-    The baseline `after`, with the replicas that do not fit moved to other clusters that run the workload.
-
-    No cluster is cut below its baseline `before`, or below its minimum. Replicas that fit nowhere stay where the weights put them.
+    Weights may give a full cluster more replicas than fit beside other workloads' baselines, which could then never return. No
+    cluster is cut below its baseline `before` or its minimum. Replicas that fit nowhere stay where the weights put them.
     """
     room, rules = Room(fleet), [rule for rule in workload.placement if after.get(rule.cluster)]
     if all(after[rule.cluster] <= before.get(rule.cluster, 0) for rule in rules):

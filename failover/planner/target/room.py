@@ -1,4 +1,4 @@
-"""Tracks the free room of each cluster while the targets of several applications take from it."""
+"""Tracks each cluster's free capacity (`Room`) while the target replica counts of several applications are computed."""
 
 from collections import Counter
 from dataclasses import dataclass
@@ -17,7 +17,7 @@ from failover.planner.placement.free_room import free_room
 
 @dataclass(frozen=True, slots=True)
 class _Addition:
-    """`savepoint`: of the free capacity before these replicas took their room."""
+    """One reservation of capacity. `savepoint` marks the free capacity before the reservation."""
 
     savepoint: int
     cluster: ClusterName
@@ -27,7 +27,7 @@ class _Addition:
 
 
 class Room:
-    """Counts nothing until a cluster is to grow: a fleet at rest needs no room."""
+    """The fleet's free capacity. Computed only once a cluster has to grow, because a fleet at its baseline needs none."""
 
     def __init__(self, fleet: FleetView) -> None:
         self._fleet = fleet
@@ -72,7 +72,7 @@ class Room:
         return places
 
     def take(self, cluster: ClusterName, workload: Workload, state: WorkloadState, replicas: int) -> int:
-        """Takes the room of as many of these replicas as fit, and returns their number."""
+        """Reserves capacity for as many of these replicas as fit, and returns that number."""
         fits, before = min(replicas, self.places(cluster, workload, state)), self._free.savepoint()
         new = self._free.take(cluster, asked_by(workload, state), fits, state.scheduling)
         self._taken.append(_Addition(before, cluster, workload.ref, fits, new))
@@ -82,7 +82,7 @@ class Room:
         return len(self._taken)
 
     def rollback(self, savepoint: int) -> None:
-        """Returns all room that was taken since."""
+        """Releases all capacity reserved since the savepoint."""
         if savepoint < len(self._taken):
             self._free.rollback(self._taken[savepoint].savepoint)
             del self._taken[savepoint:]
@@ -97,9 +97,9 @@ class Room:
     def held_by_substitutes(
         self, cluster: ClusterName, workload: Workload, state: WorkloadState, *, waiting: bool = False
     ) -> int:
-        """How many replicas would fit into the room that substitutes of other workloads hold there.
+        """Returns how many replicas would fit into the capacity that other workloads' replacement replicas use in the cluster.
 
-        `waiting`: only substitutes that cannot leave, because their own workload has no room where it rests.
+        `waiting`: count only replacements that cannot leave, because their own baseline cluster lacks capacity.
         """
         held: list[Resources] = []
         for ref, records in self._fleet.moves.records.items():

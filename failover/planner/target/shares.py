@@ -1,4 +1,4 @@
-"""Keeps the replicas of a target where the clients go."""
+"""Adjusts target replica counts so that each cluster has enough replicas for its share of the clients."""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -20,7 +20,7 @@ from failover.planner.together.groups import published_in
 def service_of(
     fleet: FleetView, application: Application, target: Target, reached: Collection[ClusterName]
 ) -> Service:
-    """How the target's replicas serve the clients, if the names give these clusters their resting weights."""
+    """Returns how well the target's replicas serve clients if DNS gives the `reached` clusters their baseline weights."""
     clients, resting = clients_in(fleet, application), target.replicas.resting
     need = need_of(fleet, application, target.workload, resting=resting)
     need = replace(need, demand=min(need.demand, target.replicas.total))
@@ -32,7 +32,7 @@ def service_of(
 
 
 def unlisted_but_needed(fleet: FleetView, application: Application, target: Target) -> frozenset[ClusterName]:
-    """The clusters that served clients before the policy took them out of the names, if the others cannot carry those clients.
+    """Returns the clusters that served clients until the policy removed them from DNS, if the others cannot carry those clients.
 
     The replacement replicas for such a cluster stay after its failback, because no client returns to it.
     """
@@ -51,7 +51,7 @@ def unlisted_but_needed(fleet: FleetView, application: Application, target: Targ
 def follow_clients(
     fleet: FleetView, application: Application, targets: Targets, reached: Collection[ClusterName], room: Room
 ) -> None:
-    """While clusters are away, gives its share of the substitutes to one that returns, or has too few replicas for its clients."""
+    """While other clusters are lost or drained, gives a returning or overloaded cluster its share of the replacement replicas."""
     for target in (one for one in targets.values() if one.others_away and not one.single):
         if not (target.counted or homes_of(fleet)) or application.name in fleet.unproven:
             continue
@@ -73,7 +73,9 @@ def follow_clients(
 def hold_autoscalers(
     fleet: FleetView, application: Application, targets: Targets, reached: Collection[ClusterName], room: Room
 ) -> None:
-    """Raises an autoscaled workload to its share in each cluster that a `sync` adds to a name. Without clients it has shrunk."""
+    """Scales an autoscaled workload up to its share in each cluster that a `sync` adds to DNS, where it has shrunk without
+    clients.
+    """
     joining = sorted(set(reached) - published_in(fleet, application))
     for target in targets.values():
         for name in (name for name in joining if target.goal.get(name) and not target.single):

@@ -1,7 +1,8 @@
-"""Computes the target of an application: the replicas that each workload should have in each cluster that serves it.
+"""Computes an application's target: the replica count that each workload should have in each serving cluster.
 
-Each cluster has its resting replicas, as far as its room and health allow. Substitutes make up for the rest of the total. They stay
-where they run, and the clusters with the most replicas for their clients give them back first.
+Each cluster gets its baseline (`resting`) replicas, as far as capacity and health allow. Replacement replicas make up the rest
+of the total and stay where they run. Unneeded replacements are removed first from the clusters with the most replicas for their
+clients. `homes` are the clusters being failed back to.
 """
 
 import heapq
@@ -31,14 +32,16 @@ class Target:
 
     replicas: WorkloadReplicas
     absent: frozenset[ClusterName]
-    """Clusters that serve no client of it: they were left, have stopped serving, or have left the placement."""
+    """Clusters that serve none of the workload's clients: moved away from, no longer serving, or removed from the placement."""
     goal: dict[ClusterName, int]
     single: bool
     counted: bool
-    """Whether its replicas can be compared with the total: all that serve are known, and no loss is unanswered."""
+    """Whether the replicas can be compared with the total: all serving clusters are known, and every lost cluster was moved away
+    from.
+    """
     stuck: Mapping[ClusterName, int] = field(default_factory=dict)
     no_room: dict[ClusterName, int] = field(default_factory=dict)
-    """Resting replicas that do not fit into their cluster."""
+    """Baseline replicas that do not fit into their cluster."""
     unplaced: int = 0
 
     @property
@@ -51,19 +54,19 @@ class Target:
 
     @property
     def others_away(self) -> bool:
-        """Whether a cluster in which it rests does not serve."""
+        """Whether some cluster with baseline replicas does not serve."""
         return any(self.replicas.at(name).resting for name in self.absent)
 
     @property
     def needed(self) -> int:
-        """The total, less the substitutes that people have replaced by numbers of their own."""
+        """The total, less the replacement replicas that people have overridden with counts of their own."""
         rows = self.replicas.clusters
         away = sum(one.resting for name, one in rows.items() if name in self.absent)
         return self.replicas.total - min(away, sum(one.waived for one in rows.values()))
 
     @property
     def at_rest(self) -> bool:
-        """Whether every cluster runs its resting replicas, and all of them can start."""
+        """Whether every cluster runs its baseline replicas, and none is stuck."""
         rows = self.replicas.clusters.values()
         return not (self.stuck or self.others_away or any(one.added or one.limits for one in rows))
 
@@ -79,12 +82,14 @@ Targets = dict[WorkloadRef, Target]
 
 
 def homes_of(fleet: FleetView) -> frozenset[ClusterName]:
-    """The clusters whose move the plan closes."""
+    """Returns the clusters that the plan fails back to."""
     return fleet.sources if fleet.request.run_kind is RunKind.FAILBACK else frozenset()
 
 
 def may_change(fleet: FleetView, cluster: ClusterName) -> bool:
-    """A failback reads each workload again before it changes it, so an old inventory does not hold it up."""
+    """Whether the cluster can be scaled. A failback needs no recent inventory, because it reads each workload again before
+    changing it.
+    """
     return fleet.control_is_up(cluster) and (bool(homes_of(fleet)) or fleet.fresh(cluster))
 
 
@@ -116,7 +121,7 @@ def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[Clus
 
 
 def return_to_rest(fleet: FleetView, application: Application, targets: Targets, room: Room) -> None:
-    """Gives each cluster its resting replicas, as far as they fit. A cluster gets all workloads that stay together, or none."""
+    """Gives each cluster its baseline replicas, as far as they fit. A cluster gets all workloads that stay together, or none."""
     homes, groups = homes_of(fleet), group_by_workload(fleet, application)
     short = {name for one in targets.values() for name in one.goal if one.replicas.at(name).added < 0}
     for cluster in sorted(short, key=lambda name: (name not in homes, name)):
@@ -144,7 +149,7 @@ def return_to_rest(fleet: FleetView, application: Application, targets: Targets,
 
 
 def would_be_torn(group: Group | None, targets: Targets, cluster: ClusterName) -> bool:
-    """Whether the cluster would lack a workload that rests there, and that stays together with the others."""
+    """Whether the cluster would lack a workload that has a baseline there and must run together with the rest of its group."""
     needed = (
         (*group.carried, *(one.ref for one in group.writers)) if group and group.application.together else ()
     )
@@ -156,7 +161,9 @@ def would_be_torn(group: Group | None, targets: Targets, cluster: ClusterName) -
 def _may_grow(
     fleet: FleetView, application: Application, target: Target, cluster: ClusterName, room: Room
 ) -> bool:
-    """Only a failback moves a single writer, and only a deploy spreads a version that is unproven."""
+    """Whether the workload may grow in the cluster. Only a failback moves a single writer, and only a deploy spreads an unproven
+    version.
+    """
     if (
         target.single
         or application.name in fleet.unproven
@@ -175,10 +182,10 @@ def give_back(
     idle: Collection[ClusterName],
     making_room: Collection[ClusterName] = (),
 ) -> None:
-    """Removes the substitutes that the total does not need.
+    """Removes the replacement replicas that the total does not need.
 
-    `reached`: clusters that get clients. `idle`: clusters that no client reaches, although they should.
-    `making_room`: clusters in which another workload waits for room. There it gives back down to its floor, and waits in turn.
+    `reached`: clusters that get clients. `idle`: clusters that should get clients but get none. `making_room`: clusters where
+    another workload waits for capacity; there this workload shrinks as far as its floor allows, and waits in turn.
     """
     rows, goal = target.replicas, target.goal
     ours = [name for name in goal if goal[name] > rows.at(name).resting and may_change(fleet, name)]
@@ -217,7 +224,9 @@ def give_back(
 
 
 def client_weights(fleet: FleetView, application: Application, target: Target) -> Mapping[ClusterName, float]:
-    """The proportion in which the names divide clients among the target's clusters; the placement's where they do not tell."""
+    """Returns the proportions in which DNS divides clients among the target's clusters, or the placement's weights if DNS does not
+    tell.
+    """
     clients = clients_in(fleet, application)
     present = {name: target.replicas.at(name).resting for name in target.goal}
     shares = (
@@ -232,10 +241,10 @@ def client_weights(fleet: FleetView, application: Application, target: Target) -
 def _empty_opened(
     target: Target, clusters: Collection[ClusterName], excess: int, reached: Collection[ClusterName]
 ) -> int:
-    """Empties clusters in which the workload does not rest, as far as the excess covers each. Returns the rest of it.
+    """Empties each cluster without baseline replicas whose count is within `excess`. Returns the remaining excess.
 
-    A cluster that gets clients is emptied only after those that get none. For example, an aborted switch of a database leaves replicas
-    beside a standby database, which cannot take over the clients of the cluster beside the writer.
+    Clusters without clients are emptied first. For example, an aborted database switchover leaves replicas beside a standby
+    database, and those cannot take over the clients of the cluster beside the writer.
     """
     groups = {rule.cluster: rule.group for rule in target.workload.placement}
     opened = [name for name in clusters if not target.replicas.at(name).resting]

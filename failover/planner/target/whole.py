@@ -1,4 +1,4 @@
-"""Keeps groups whole in a target: a cluster runs all workloads of a group, or none."""
+"""Adjusts target replica counts so that a cluster runs all workloads of a group or none. A `torn` cluster runs only some."""
 
 from collections.abc import Collection
 
@@ -15,7 +15,7 @@ from failover.planner.together.torn import Torn, torn_clusters
 
 
 def torn_now(fleet: FleetView, application: Application) -> Torn:
-    """The torn clusters among those that are known and not moved away from."""
+    """Returns the clusters that run only part of the application, among those that are known and not moved away from."""
     if not application.together and not application.predates_together:
         return {}
     known = {
@@ -31,7 +31,7 @@ def torn_now(fleet: FleetView, application: Application) -> Torn:
 
 
 def complete(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Refusal | None:
-    """Gives the clusters in which a group rests the workloads that they lack of it. Refuses a home that cannot get one."""
+    """Adds a group's missing workloads to its baseline clusters. Refuses a failback to a cluster that cannot get one of them."""
     homes, refusal = homes_of(fleet), None
     torn = {} if homes or fleet.request.run_kind is RunKind.PREPARATION else torn_now(fleet, application)
     for group in groups_of(fleet, application):
@@ -85,7 +85,9 @@ def _complete(
 def keep_whole(
     fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
 ) -> None:
-    """A substitute keeps all of a group, or is emptied. `published`: clusters that keep their clients."""
+    """Makes each cluster with replacement replicas keep a whole group or none of it. `published`: clusters that keep their
+    clients.
+    """
     for group in groups_of(fleet, application):
         members = [targets[ref] for ref in group.least]
         for cluster in group.clusters:
@@ -113,7 +115,7 @@ def _is_ours(target: Target, cluster: ClusterName) -> bool:
 
 
 def _is_needed(group: Group, cluster: ClusterName, members: Collection[Target]) -> bool:
-    """Whether the group rests there, or a total needs its replicas there."""
+    """Whether the group has baseline replicas in the cluster, or a workload's total needs the replicas there."""
     if any(one.replicas.at(cluster).resting and one.goal.get(cluster) for one in members):
         return True
     divided = [one for one in members if one.ref not in group.each]
