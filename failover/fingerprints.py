@@ -7,9 +7,9 @@ Fingerprint = tuple[tuple[str, int, int], ...]
 
 
 def fingerprint(paths: Iterable[Path]) -> Fingerprint:
-    """Name, size and time of the last change of files: if these differ, the files are loaded again.
+    """The name, size and ctime of each file, to detect that a reload is needed.
 
-    The change time also moves with permissions, which are the remedy for a file that everybody may write.
+    ctime also changes with permissions, so fixing a world-writable file causes a reload.
     """
     found = []
     for path in paths:

@@ -29,9 +29,9 @@ from failover.model.steps import WaitObjectStep, is_change
 from failover.model.text import counted, one_line, some
 
 OWED, UNPLACED = "owed", "unplaced"
-"""Codes of shortfalls that no rule names."""
+"""Shortfall codes that belong to no guard: pending for an unreachable cluster, and replicas that fit nowhere."""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
-"""These runs move what they can, and promise no state."""
+"""These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer")
 """Automation leaves such applications to a person or to another run."""
 NAMED = 2
@@ -46,9 +46,9 @@ NOT_APPLIED = {
     ObjectStanding.REFUSED: "is refused by",
     ObjectStanding.FAILED: "has failed in",
 }
-"""The standings in which an object that a deploy does not apply is not as its manifest says."""
+"""The wording for each state in which an unapplied object does not match its manifest."""
 CAUSES = (ObjectStanding.CONFLICT, ObjectStanding.NOT_OURS, ObjectStanding.REFUSED)
-"""Objects in these standings hold others back."""
+"""Objects in these states block other objects."""
 
 REMEDIES = {
     "refused": "correct the manifests or the cluster",
@@ -225,7 +225,9 @@ def _only_refusals(run: Run) -> bool:
 
 
 def _not_moved(part: ApplicationPlan) -> Iterator[Shortfall]:
-    """Replicas of workloads with `replicas: each` are never `unplaced`: no other cluster needs them."""
+    """The shortfalls of a move. Workloads with `replicas: each` are never `unplaced`, because no other cluster needs their
+    replicas.
+    """
     for refusal in part.held_back:
         if refusal.code == WORKLOAD_MISSING:
             yield _shortfall(part.application, refusal.code, refusal.sentence)
@@ -252,7 +254,7 @@ def _not_deployed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
 
 
 def _left_undone(plan: Plan, part: ApplicationPlan) -> list[ObjectRow]:
-    """The objects that stay other than their manifests say. A Job that a person declares to have succeeded does not."""
+    """The objects that will still differ from their manifests, except Jobs that a person declared successful."""
     rows = [
         row
         for row in part.objects
@@ -264,7 +266,7 @@ def _left_undone(plan: Plan, part: ApplicationPlan) -> list[ObjectRow]:
 
 
 def _is_only_used(row: ObjectRow) -> bool:
-    """Somebody else's object that serves as it is: it equals its manifest, or is a namespace that was not adopted."""
+    """Whether an unmanaged object is usable as it is: it equals its manifest, or is a namespace that was not adopted."""
     namespace = row.object.kind == "Namespace" and row.standing in (
         ObjectStanding.DIFFERS,
         ObjectStanding.NOT_OURS,

@@ -1,4 +1,4 @@
-"""Finds out from the runs whether the version that was deployed last has been rolled out."""
+"""Determines from run history whether an application's last deployed version is "proven", that is, was rolled out successfully."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""What unfinished runs occupy: applications that no other run may change, and free capacity that they are about to use."""
+"""Finds what unfinished runs have reserved: applications that no other run may change, and capacity that is about to be used."""
 
 from collections.abc import Callable, Sequence
 
@@ -19,11 +19,11 @@ def changed_applications(plan: Plan) -> frozenset[ApplicationName]:
 
 
 def busy_applications(run: Run) -> tuple[ApplicationName, ...]:
-    """All applications that a run changes, with those that shed replicas for others.
+    """All applications that a run locks, including those that shed replicas for others.
 
-    An application that was left out when the run was widened stays busy while its steps are under way. A run that stops holds only
-    what it still has to bring to a safe point. One that answers a loss lets go of an application whose zone it could not read, once its
-    changes are over: the next plan moves those names, whatever other applications still wait for.
+    An application left out when the run was widened stays locked while its steps are in progress. A stopping run locks only
+    applications not yet at a safe point. An outage run releases an application with an unreadable zone once its changes end, so
+    that the next plan can move those DNS names without waiting for other applications.
     """
     if is_stopping(run):
         return tuple(sorted(unfinished_applications(run)))
@@ -46,10 +46,10 @@ def _is_over(run: Run, application: ApplicationName) -> bool:
 def reservations(
     runs: Sequence[Run], asked: Callable[[ClusterName, WorkloadRef], int | None]
 ) -> tuple[Reservation, ...]:
-    """Capacity for replicas that unfinished runs will ask for, so that two runs never plan with the same free capacity.
+    """Capacity for replicas that unfinished runs will request, so that two runs never plan with the same free capacity.
 
-    `asked`: replicas that a workload already asks for in a cluster, or None. The planner reserves their room until they have a
-    node, also after the run.
+    `asked`: the replicas that a workload already requests in a cluster, or None. The planner reserves their capacity until they
+    are scheduled, even after the run.
     """
     found: dict[tuple[ClusterName, WorkloadRef], Reservation] = {}
     for run in runs:

@@ -1,6 +1,7 @@
-"""Folds runs into the records of resting replicas: the last plan's record stands, and each change of replicas notes its number.
+"""Rebuilds each workload's baseline (`resting`) replicas from run history.
 
-The kind of a run and its end make no difference.
+The latest plan sets the baseline, and each scaling step records the count that it wrote. A run's kind and outcome do not
+matter.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -39,7 +40,9 @@ def fold_resting(runs: Iterable[Run], before: RestingRecords) -> RestingRecords:
 def in_force(
     records: RestingRecords, moved: Collection[ApplicationName], open_runs: Collection[RunId]
 ) -> RestingRecords:
-    """Forgets the applications that are back at rest, with all their workloads at once. `moved`: those with an open move."""
+    """The records still needed. Drops an application once all its workloads are back at baseline. `moved`: applications that await
+    failback.
+    """
     placed = {
         ref: [one for one in some.values() if one.resting.placement != OUTSIDE]
         for ref, some in records.items()
@@ -105,7 +108,9 @@ def _landed_unnoticed(run: Run, step: ScaleStep) -> bool:
 
 
 def _record(found: BaselineRecords, run: Run) -> None:
-    """The rows of a workload replace its records, except of clusters that have left the placement. Older plans name only some of its clusters."""
+    """Replaces each workload's records with the plan's rows. Keeps the records of clusters that left the placement, or that an
+    older plan omits.
+    """
     rows, changed, new = run.plan.resting, changed_applications(run.plan), BaselineRecords()
     for row in resting_in_older_plan(run, found) if rows is None else rows:
         if row.application in changed:
@@ -119,12 +124,12 @@ def _record(found: BaselineRecords, run: Run) -> None:
 
 
 def _has_left(record: RestingRecord) -> bool:
-    """Whether its share has gone to the other clusters. Should it return, its replicas are not part of the total."""
+    """Whether the cluster's share went to other clusters. If the cluster returns, its replicas are not part of the total."""
     return record.resting.placement == OUTSIDE and not record.resting.replicas
 
 
 def _recorded(known: RestingRecord | None, row: RestingReplicas, run: Run) -> RestingRecord:
-    """A number that the plan found replaces failover's own."""
+    """The record after a plan's row. A count that the plan observed replaces the count that failover last set."""
     if known is None:
         return RestingRecord(resting=row, run=run.id, set_to=row.replicas if row.found is None else row.found)
     if row.found is None:
@@ -139,7 +144,9 @@ def _recorded(known: RestingRecord | None, row: RestingReplicas, run: Run) -> Re
 
 
 def _overwritten(write: LastWrite | None, at: datetime) -> LastWrite | None:
-    """The versions stay while a cache may lag behind them. Later they would only mislead, if etcd has been restored."""
+    """The write without its count. Its resourceVersions are kept only while a cache may lag, since they mislead after an etcd
+    restore.
+    """
     if write is None:
         return None
     if at - write.at > CACHE_LAG_MAX:
@@ -148,7 +155,7 @@ def _overwritten(write: LastWrite | None, at: datetime) -> LastWrite | None:
 
 
 def _changed(known: RestingRecord, run: Run, step: ScaleStep) -> RestingRecord:
-    """A step reads the number that it replaces, and so finds what a person has set since the plan was made."""
+    """The record after a scaling step, including any count that the step found a person had set since planning."""
     progress = run.steps[step.id]
     landed = (progress.result is not None and progress.result.landed) or _landed_unnoticed(run, step)
     seen = _read_by(step, progress)
@@ -233,7 +240,7 @@ def _with_minimum(
 
 
 def _raised(former: FormerLimits, step: ScaleStep) -> FormerLimits | None:
-    """None once the former limits are back."""
+    """The autoscaler's original and raised limits after a step; None once the original limits are restored."""
     if step.after <= former.minimum:
         return None
     if step.autoscaler_max is not None:

@@ -1,7 +1,7 @@
-"""May a step of a run go now? `may_go` answers for every step: go, wait or fail, and why. The runner and `status` both ask it.
+"""Decides whether each step of a run may go, must wait or fails, and why. The runner and `status` both call `may_go`.
 
-It knows the journal (what was done, tried and aborted) and why the last attempt was blocked. Whether the guards allow a change
-now is known only when it is tried: a blocked step is therefore tried again until its patience runs out.
+The inputs are the journal and the reason why the last attempt was blocked. Guards are evaluated only on an attempt, so a
+blocked step is retried until its timeout ("patience"). A run "gives way" when another run supersedes it.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -43,10 +43,10 @@ WAITING = frozenset(
         "due-elsewhere",
     }
 )
-"""Refusals by guards that may pass: the step waits, for `PATIENCE_S` at most. Any other refusal fails it."""
+"""Refusals that may be temporary: the step waits up to `PATIENCE_S`. Any other refusal fails the step."""
 
 MOMENTARY = frozenset({"velocity", "aborted"})
-"""Refusals that pass within moments: they use up no patience, and are not worth a line in `status`."""
+"""Refusals that end within moments. They do not count towards `PATIENCE_S` or appear in `status`."""
 
 TARGET_ERROR = "target-error"
 """Not a guard's refusal: the cluster could not be read, or its fence not raised. `SILENCE_MAX_S` limits that wait."""
@@ -65,7 +65,7 @@ SILENCE_MAX_S = 600.0
 """How long a step waits for a cluster that does not answer. A zone has a limit of its own (`patience`)."""
 
 HURRY_S = 15.0
-"""The same for guards, clusters and zones in a run that gives way: the superseding run waits for it."""
+"""The shorter limit for guards, clusters and zones in a superseded run, because the new run is waiting."""
 
 
 class May(StrEnum):
@@ -294,7 +294,7 @@ def _finishing(run: Run) -> frozenset[StepId]:
 
 
 def _resuming(run: Run, begun: Collection[StepId]) -> set[StepId]:
-    """The rest of the moves of CronJobs that were suspended, unless that would take other steps, or hold up another run."""
+    """The steps that finish moving suspended CronJobs, unless they need other unfinished steps or would delay another run."""
     steps = [one for one in run.plan.steps if isinstance(one, CronJobMoveStep)]
     found: set[StepId] = set()
     for ref in {one.object for one in steps if one.id in begun and not gives_way(run)}:
@@ -385,9 +385,9 @@ def wait_began(run: Run, step: Step) -> datetime:
 def _silent_s(
     run: Run, step: Step, heard: dict[str, datetime | None], now: datetime, limit_s: float
 ) -> float:
-    """For how many seconds the step's target has not answered while the step could go on. 0 if that is within the limit.
+    """Seconds for which the step was ready but its target did not answer; 0 while the step's wait is within the limit.
 
-    `heard`: when each target moved the run on last, as far as that was asked: to find it takes a look at all steps there.
+    `heard`: a cache of each target's last progress, which takes a scan of its steps to find.
     """
     since = could_go_since(run, step)
     if (now - since).total_seconds() <= limit_s:
@@ -412,9 +412,9 @@ def _needed(run: Run, step: Step) -> StepState:
 
 
 def completing_moves(run: Run) -> set[StepId]:
-    """Finds the steps that a stopping run still carries out, so that it leaves no database between two writers.
+    """The steps that a stopping run must finish so that no database is left halfway through a change of writer.
 
-    A fence alone commits to nothing: what follows it loses writes. A person's switch takes over wherever the move stands.
+    A fence alone need not be continued, because the next step loses writes. A person's switchover takes over at any stage.
     """
     superseded = run.abort.gives_way_to if run.abort is not None else ""
     if not run.role_written or superseded.startswith(RunKind.SWITCH):

@@ -1,4 +1,4 @@
-"""Starts a single writer again where a run stopped it, if it cannot start where the plan says: no run leaves it nowhere."""
+"""Restarts a stopped single writer in its original cluster if it cannot start in the planned one, so that it still runs somewhere."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

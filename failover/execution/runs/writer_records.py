@@ -1,4 +1,6 @@
-"""Folds from the journal which member of each database was promoted, which ones are deposed, and where a failback returns the writer."""
+"""Rebuilds each database's writer history from the journal: the promoted member, the replaced ("deposed") primaries, and the
+clusters to which failback returns the writer ("homes").
+"""
 
 from dataclasses import replace
 from datetime import datetime
@@ -14,7 +16,9 @@ WriterRecords = dict[DatabaseName, WriterRecord]
 
 
 def note_step(records: WriterRecords, run: Run, event: IntentRecorded | StepDone, at: datetime) -> None:
-    """A change counts from its intent on: one that has no answer may have landed, so no other member is chosen after it."""
+    """Records a database step. A change counts from its intent, since an unanswered change may have been applied and no other
+    member may then be chosen.
+    """
     step = run.plan.by_id.get(event.step if isinstance(event, StepDone) else event.intent.step)
     if not isinstance(step, DatabaseStep | WaitDatabaseStep):
         return
@@ -72,7 +76,9 @@ def _promoted(
 
 
 def _homes(homes: tuple[ClusterName, ...], run: Run, step: DatabaseStep) -> tuple[ClusterName, ...]:
-    """A person's switch stays. A failback closes its own move, and those that followed it."""
+    """The failback destinations after a promotion. A person's switchover clears them. A failback removes its own and all later
+    ones.
+    """
     if run.plan.run_kind is RunKind.SWITCH:
         return ()
     if step.cluster in homes:
