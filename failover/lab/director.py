@@ -51,7 +51,7 @@ class Director:
     def __init__(
         self, scenario: Scenario, lab: LabProcesses, tell: Callable[[str], None], *, kept: bool = False
     ) -> None:
-        """`kept`: the lab's folder outlives it."""
+        """`kept`: the lab's folder is kept after the lab ends."""
         self._kept = kept
         self._commands: list[LabCommand] = []
         self._page: Path | None = None
@@ -189,7 +189,9 @@ class Director:
         switch(self.lab, argument["kind"], str(argument["target"]), on=False, options=options)
 
     def _wait_run(self, argument: dict[str, Any]) -> None:
-        """`runs`: so many have begun. `records`: the loss has changed so many record sets."""
+        """Waits until the latest run is in `state`. `runs`: minimum number of runs begun. `records`: minimum number of record sets
+        changed for the outage.
+        """
         wanted, within, count = argument["state"], float(argument["within"]), int(argument.get("runs", 1))
         records = int(argument.get("records", 0))
 
@@ -323,7 +325,7 @@ class Director:
         self._commands.append(LabCommand(self.lab, argument))
 
     def _wait_command(self, argument: dict[str, Any] | None) -> str:
-        """For the command that started last. `exit`: its code, if not 0."""
+        """Waits for the command that started last, and returns its output. `exit`: the expected exit code, by default 0."""
         if not self._commands:
             raise LabError("wait-command needs a start-command before it")
         output = self._commands[-1].finish(self._read_status, int((argument or {}).get("exit", 0)))

@@ -1,4 +1,4 @@
-"""Where the clients of a simulated cluster get their answers, and how that can fail."""
+"""The simulated endpoint (ingress) of a lab cluster, and the faults that can be injected into it."""
 
 import asyncio
 import random
@@ -29,7 +29,7 @@ class EndpointFaults:
 
 
 class Endpoint:
-    """Where clients of one cluster go: HTTPS, or HTTP without `tls`."""
+    """The server that one cluster's clients reach: HTTPS, or HTTP without `tls`."""
 
     def __init__(self, address: str, port: int, tls: ssl.SSLContext | None) -> None:
         self._address, self._port, self._tls = address, port, tls

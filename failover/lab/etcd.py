@@ -1,4 +1,4 @@
-"""The layout of a lab with a member of etcd and a controller in each region, and the program that becomes a member."""
+"""Sets up a lab with an etcd member and a controller in each region: ports, relays and the launcher for etcd."""
 
 import os
 import shutil
@@ -11,9 +11,10 @@ PREFIX = "lab"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LabSite:
-    """The ports of one region's controller and member.
+    """The ports of one region's controller and etcd member.
 
-    `peer_relay`: by which other members reach it. `routes`: by which its controller reaches each member, its own first.
+    `peer_relay`: the port by which other etcd members reach this one. `routes`: the ports by which the controller reaches each
+    member, the local one first.
     """
 
     region: str
@@ -28,7 +29,7 @@ class LabSite:
 
 
 def sites_of(regions: tuple[str, ...], ports: list[int]) -> tuple[LabSite, ...]:
-    """It takes `ports_needed` of the ports."""
+    """Assigns ports to each region, removing `ports_needed` of them from `ports`."""
     return tuple(
         LabSite(
             region=region,
@@ -47,7 +48,7 @@ def ports_needed(regions: int) -> int:
 
 
 def find_etcd() -> str | None:
-    """On the PATH, or where `make kube-servers` puts it."""
+    """Finds the etcd binary on the PATH, or where `make kube-servers` puts it."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "failover" / "kubernetes"
     return shutil.which("etcd") or next(
         (str(one) for one in sorted(cache.glob("*/etcd"), reverse=True)), None
@@ -92,5 +93,5 @@ def routes_of(site: LabSite, sites: tuple[LabSite, ...], distance_s: float) -> l
 
 
 def main() -> None:
-    """Becomes etcd."""
+    """Replaces this process with etcd."""
     os.execv(sys.argv[1], sys.argv[1:])  # noqa: S606

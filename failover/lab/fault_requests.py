@@ -1,4 +1,4 @@
-"""Asks a lab that `lab up` keeps running to switch a fault, through files in its folder."""
+"""Turns a fault on or off in a lab started by `lab up`, through request files in the lab's folder."""
 
 import json
 import os
@@ -15,7 +15,7 @@ REQUEST_FILE, ANSWER_FILE = "fault.request", "fault.answer"
 
 
 def exported_lab() -> Path | None:
-    """The lab whose state directory is exported, as `lab up` says."""
+    """The folder of the running lab that `FAILOVER_STATE` points to, or None."""
     state = os.environ.get("FAILOVER_STATE")
     found = Path(state).parent if state else None
     return found if found is not None and (found / LAB_FILE).exists() else None

@@ -56,7 +56,7 @@ def member_fault(fault: str) -> LabFault:
 
 
 def clone(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) -> None:
-    """No fault, but its remedy: a person deletes the database's member in a domain, and creates it again as a copy."""
+    """Repair a database: delete its member in a domain and recreate it as a standby database, as a person would."""
     _check_options(options, {})
     member = _member_in(lab, target)
     writers = [name for name in truth_of(lab)["writers"] if name != member]
@@ -97,7 +97,7 @@ def cluster_faults(part: str, values: dict[str, Any]) -> LabFault:
 
 
 def datacenter(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) -> None:
-    """Both planes of every cluster of a domain refuse connections."""
+    """The endpoint and API server of every cluster in a domain refuse connections."""
     _check_options(options, {})
     _send_to_clusters(lab, target, {"faults": {"endpoint": {"down": on}, "api": {"down": on}}})
 

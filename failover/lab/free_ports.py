@@ -9,7 +9,7 @@ FIRST, LAST = 10_000, 32_000
 BLOCK = 100
 
 _held: list[socket.socket] = []
-"""The first port of each block of this process, bound until it ends: that is how others see that the block is taken."""
+"""The first port of each block stays bound until this process ends, which shows other processes that the block is taken."""
 _next = _end = 0
 _choosing = threading.Lock()
 

@@ -43,7 +43,7 @@ class TokenTable:
         return self._users[token][0]
 
     def issue_token(self) -> str:
-        """A token for an account of the cluster. It is that of the lab's own user, and outlives a restart."""
+        """A token for a ServiceAccount. Always the lab user's own token, so it survives a restart."""
         return next(iter(self._users))
 
     def allows(self, user: str, asked: Attributes) -> bool:

@@ -1,4 +1,4 @@
-"""What a real API server adds to objects of built-in kinds, and what it refuses in them, as far as people run into it."""
+"""The defaults and validation that a real API server applies to built-in kinds. Covers only the common cases."""
 
 import zlib
 from typing import Any
@@ -52,7 +52,7 @@ def with_defaults(kind: Kind, item: Object) -> Object:
 
 
 def _reachable(name: str, spec: Object) -> Object:
-    """A Service with an address, and with node ports where its type has them. What it has stays."""
+    """Fills in a Service's cluster IP, and node ports if its type needs them. Existing values are kept."""
     number = zlib.crc32(name.encode())
     address = f"10.96.{number >> 8 & 255}.{number & 255}"
     ports = [{"protocol": "TCP", "targetPort": port.get("port"), **port} for port in spec.get("ports", [])]
@@ -113,7 +113,7 @@ def check(kind: Kind, before: Object | None, after: Object) -> None:
 
 
 def _check_selector(kind: Kind, item: Object, spec: Object) -> None:
-    """The pods of a workload carry the labels that it selects by."""
+    """Refuse a workload whose selector does not match its pod template's labels."""
     selector = (spec.get("selector") or {}).get("matchLabels")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     if selector and not selector.items() <= labels.items():

@@ -26,7 +26,7 @@ UNMANAGED = frozenset(
 
 
 def managed_part(item: dict[str, Any]) -> dict[str, Any]:
-    """The object without what has no owner."""
+    """The parts of the object that a field manager can own."""
     parts = {
         key: value for key, value in item.items() if key not in ("apiVersion", "kind", "metadata", "status")
     }

@@ -1,5 +1,5 @@
-"""Simulates the controllers and kubelets of a lab cluster: replicas become pods, pods get a node with room, and are
-ready after a while.
+"""Simulates the controllers, scheduler and kubelets of a lab cluster: creates pods for replicas, binds them to nodes with free
+capacity, and marks them ready after a delay.
 """
 
 import asyncio
@@ -78,7 +78,7 @@ class Kubelets:
     _dirty: set[tuple[str, str, str]] = field(default_factory=set)
     _owned: dict[tuple[str, str, str], dict[str, None]] = field(default_factory=dict)
     _kinds: dict[str, Kind] = field(default_factory=lambda: {kind.plural: kind for kind in WORKLOADS})
-    """With the custom kinds that have replicas. They run as a Deployment does, so a Rollout has no steps here."""
+    """Workload kinds, including custom kinds with replicas. Those behave like Deployments, so a Rollout has no steps here."""
     _pod_count: int = 0
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -198,7 +198,7 @@ class Kubelets:
         return len(self._free) if kind is DAEMONS else int(item["spec"].get(kind.replicas_field, 1))
 
     def _schedule(self, pod: Object, cpu_m: int, bytes_: int, now: float, *, without: set[str]) -> None:
-        """Bind a pod to the node with the most room, or say that there is none. `without`: nodes that it may not have."""
+        """Bind a pod to the fitting node with the most free pod slots, or mark the pod unschedulable. `without`: excluded nodes."""
         node = next(
             (
                 name
@@ -228,7 +228,7 @@ class Kubelets:
         return self.store.create(PODS, metadata["namespace"], new_pod(kind, owner, name))
 
     def _stop_pod(self, pod: Object, now: float) -> None:
-        """Begin to stop a pod. It keeps its room until it is gone; one without a node is gone at once."""
+        """Begin to stop a pod. It holds its resources until it is gone; a pod without a node goes at once."""
         metadata = pod["metadata"]
         key = (metadata["namespace"], metadata["name"])
         self._due.pop(key, None)

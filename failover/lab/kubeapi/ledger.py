@@ -41,7 +41,7 @@ class Ledger:
         return bool(objects)
 
     def _compact(self, objects: dict[ObjectKey, Object]) -> None:
-        """Rewrite the file with one line for each object, and without a torn last line."""
+        """Rewrite the file with one line for each object, dropping an incomplete last line."""
         draft = self._path.with_suffix(".draft")
         draft.write_text(
             "".join(json.dumps([key, value]) + "\n" for key, value in objects.items()), encoding="utf-8"
@@ -79,7 +79,9 @@ class Ledger:
 
 
 def _without_status(value: Object) -> Object:
-    """The object without its status, which the kubelets restore. They restore none of kinds in `WITH_STATUS`."""
+    """The object without its status, which the kubelets rebuild. Kinds in `WITH_STATUS` keep their status, because nothing
+    rebuilds it.
+    """
     return (
         value
         if value["kind"] in WITH_STATUS
