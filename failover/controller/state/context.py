@@ -82,13 +82,13 @@ class Context:
     """Applications for which a run is about to open: its id, or that of the run which it supersedes."""
     last_run_number: int = 0
     deciding: bool = False
-    """Automation plans the answer to an outage. Preparations send nothing meanwhile, because the plan would not know of it."""
+    """True while automation plans a failover. Pre-scaling pauses, since the plan would miss its changes."""
     releases: Releases = field(default_factory=Releases)
     seen_objects: dict[ClusterName, ClusterObjects] = field(default_factory=dict)
-    """The latest reading of the objects of clusters that lack some of what was deployed."""
+    """The latest object inventory of each cluster that lacks some deployed objects."""
     live_digests: LiveDigests = field(default_factory=dict)
     created: dict[tuple[ClusterName, ObjectRef], float] = field(default_factory=dict)
-    """Objects that an incident has created since that reading, and when (monotonic seconds)."""
+    """Objects that a failover created after `seen_objects` was read, and when (monotonic seconds)."""
     journal_trouble: str = ""
     disk_full: bool = False
     store_space: StoreSpace = field(default_factory=StoreSpace)
@@ -115,7 +115,7 @@ class Context:
     survives: tuple[datetime, Survivability] | None = None
     """The latest survivability report of the calendar, with its time."""
     controllers: Callable[[], Sequence[LivingController]] = tuple
-    """Those that share a store on etcd."""
+    """Returns the controllers that share a store on etcd."""
     journal_changed: asyncio.Event = field(default_factory=asyncio.Event)
     databases: DatabaseWatch = field(init=False)
     _append_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -257,7 +257,7 @@ class Context:
         return ClockJumped(by_s=by.total_seconds(), boot_id=self.ports.identity.boot_id, origin=origin)
 
     def apply_entries(self, entries: Iterable[JournalEntry]) -> None:
-        """Folds further entries: our own as they are written, or those that were read."""
+        """Applies journal entries to the state, whether this controller wrote or read them."""
         folded, deploys = self.journal.folded, self.journal.apply(entries)
         self._history = self._history if folded is self.journal.folded else None
         if deploys:
@@ -266,7 +266,7 @@ class Context:
         self.journal_changed.set()
 
     def use_journal(self, journal: JournalState) -> None:
-        """Goes on from another state: an empty one, or a checkpoint."""
+        """Replaces the journal state with an empty state or a checkpoint."""
         self.journal, self._history = journal, None
         self._follow_deploys()
 
@@ -315,13 +315,13 @@ class Context:
         return tuple([run for run in self.runs.values() if not run.state.final])
 
     def prepared(self) -> Spares:
-        """The replicas that were started on suspicion, and still stand."""
+        """Returns the replicas that pre-scaling added and that still exist."""
         history = self.history
         applications = [one for one in self.policy.applications if one.name in history.preparations]
         return spare_replicas(history.moves, applications, self.observed.inventories, self.now())
 
     def runs_under_way(self) -> tuple[Run, ...]:
-        """Unfinished runs that others wait for: all but preparations."""
+        """Returns the unfinished runs that block other work: all except pre-scaling."""
         return tuple(run for run in self.open_runs() if run.plan.run_kind is not RunKind.PREPARATION)
 
     def changes_allowed(self, target: str) -> int:
@@ -352,14 +352,14 @@ class Context:
 
     @property
     def history(self) -> RunHistory:
-        """What follows from all runs. It stays the same object until a run or the policy changes."""
+        """The state derived from all runs. The same object until a run or the policy changes."""
         runs = tuple(self.runs.values())
         if self._history is None or not self._history.is_about(runs, self.policy):
             self._history = RunHistory(runs, self.policy, self._history, self.journal.folded)
         return self._history
 
     def busy(self) -> tuple[tuple[ApplicationName, RunId], ...]:
-        """Applications with an unfinished run, or with one that is about to open. Preparations do not count."""
+        """Applications with a run that is unfinished or about to open. Pre-scaling does not count."""
         held = tuple((name, run.id) for run in self.runs_under_way() for name in busy_applications(run))
         return (*held, *((name, run) for name, run in self.claims.items() if (name, run) not in held))
 

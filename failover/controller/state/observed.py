@@ -1,7 +1,6 @@
-"""Reads all clusters and zones regularly, and keeps the latest inventory of each. Each has a task of its own, so that none
-waits for another.
+"""Reads all clusters and zones regularly, and keeps the latest inventory of each.
 
-A reading that fails leaves the last one in place, with its age (I1).
+Each has its own task, so that none waits for another. A failed read keeps the last inventory, with its age (I1).
 """
 
 import asyncio
@@ -42,7 +41,7 @@ Name = TypeVar("Name", bound=str)
 NEEDS_A_PERSON = (LocalFault, Rejected)
 """Errors that do not end by themselves."""
 PROOF_S = 6.0
-"""A proof by watch can take so much longer than an interval."""
+"""How much longer than an interval a watch may take to prove an inventory current."""
 READS_PER_REGION = 4
 """Inventories read at the same time in one region. It limits memory in large fleets, and waiting for a region that is down.
 
@@ -56,7 +55,7 @@ def workloads_at(policy: Policy, cluster: ClusterName) -> tuple[WorkloadRef, ...
 
 
 def workloads_signal(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> ProbeResult:
-    """The signal W of an application. While one of its workloads is unread, it counts no replicas and says why."""
+    """An application's workload signal (W). If a workload is unreadable, gives the cause and no replicas."""
     for ref in refs if seen.unread else ():
         if why := seen.why_unread(ref):
             return result_of(LocalFault(f"{ref} is unknown: {why}"))
@@ -99,13 +98,13 @@ class ObservedFleet:
         """How long the last successful reading of each zone took."""
         self.zone_errors: dict[ZoneName, str] = {}
         self.refused_clusters: set[ClusterName] = set()
-        """Clusters whose latest reading failed by something that a person must mend: credentials, rights, a certificate, a file."""
+        """Clusters whose last read error needs a person: credentials, permissions, a certificate or a file."""
         self.throttling: set[ClusterName] = set()
         """Clusters whose latest reading was answered with 429."""
         self.unfenced: set[ClusterName] = set()
         """Clusters with `fence: policy` that would not refuse a controller which no longer leads."""
         self.refused_zones: set[ZoneName] = set()
-        """Likewise for zones."""
+        """Like `refused_clusters`, for zones."""
         self.workload_signals: dict[Subject, WorkloadSignal] = {}
         self.object_troubles: dict[tuple[ClusterName, ApplicationName], ObjectTrouble] = {}
         """Where the latest reading of an application's objects failed."""
@@ -172,7 +171,7 @@ class ObservedFleet:
         self._tasks.clear()
 
     def _follow(self, policy: Policy, name: ClusterName) -> InventoryFreshness | None:
-        """None if every reading has to be a new one."""
+        """Starts watching the cluster. Returns None if its inventory must be polled instead."""
         cluster, timing = self._ports.clusters[name], policy.fleet.timing
         if (
             not isinstance(cluster, Followable)
@@ -315,7 +314,7 @@ class ObservedFleet:
             await self._ports.clock.sleep(pause_s * self._ports.random.uniform(0.9, 1.1))
 
     async def read_zone(self, policy: Policy, name: ZoneName) -> ZoneState | None:
-        """Read the record sets of a zone that the policy names or that are ours; None if that fails (see `zone_errors`)."""
+        """Reads a zone's record sets that the policy names or failover manages. None on failure (see `zone_errors`)."""
         zone = self._ports.zones.get(name)
         if zone is None:
             self.zone_errors[name] = "the zone could not be opened"
@@ -347,7 +346,7 @@ class ObservedFleet:
         return state
 
     def zones_changed(self, names: Iterable[ZoneName]) -> None:
-        """A change of these zones is over just now, whether or not it landed."""
+        """Records that an attempt to change these zones has just ended, successful or not."""
         self._changed_at |= dict.fromkeys(names, self._ports.clock.now().mono)
 
     def zones_since_changes(self) -> dict[ZoneName, ZoneState]:
@@ -389,11 +388,11 @@ class ObservedFleet:
         return frozenset().union(*(self._single[name][1] for name in self.inventories))
 
     def is_silent(self, cluster: ClusterName) -> bool:
-        """Whether it gave no answer a moment ago: to ask it again would hold up a person in an outage."""
+        """Whether the cluster just failed to answer. Asking again would delay a person in an outage."""
         return self._ports.clock.now().mono - self._silent_at.get(cluster, NEVER) <= SILENT_FOR_S
 
     def may_answer(self, cluster: ClusterName) -> bool:
-        """Whether a question to it makes sense now: it is the cluster that it was, and was not silent a moment ago."""
+        """Whether the cluster is worth querying: it has the expected identity and is not silent."""
         return cluster not in self.identity_mismatches and not self.is_silent(cluster)
 
     async def refresh_all(self, policy: Policy) -> None:
@@ -437,7 +436,7 @@ class ObservedFleet:
         ]
 
     def cron_job(self, cluster: ClusterName, ref: ObjectRef) -> CronJobState | None:
-        """As last read; None if it never was."""
+        """Returns the CronJob's state as last read; None if it was never read."""
         seen = self.inventories.get(cluster)
         return seen.cron_job(ref) if seen is not None else None
 
@@ -460,7 +459,7 @@ class ObservedFleet:
 
 
 def _mark(marked: set[Name], name: Name, holds: bool) -> None:
-    """Put a name into a set where something holds of it, else take it out."""
+    """Adds the name to the set if `holds`, else removes it."""
     (marked.add if holds else marked.discard)(name)
 
 

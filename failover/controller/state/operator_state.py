@@ -1,4 +1,6 @@
-"""What operators decided and what must outlive a restart: pause, cordons, required reviews. Saved as one small document."""
+"""Stores the operator decisions that must outlive a restart, as one small document (`People`): pause, cordons and required
+reviews.
+"""
 
 from dataclasses import dataclass, replace
 from datetime import datetime

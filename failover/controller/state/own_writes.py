@@ -1,6 +1,6 @@
-"""Refuses a reading of workloads that is older than a change of ours, as from a lagging cache before an API server.
+"""Rejects workload reads that predate this controller's own change, for example from a lagging cache in front of an API server.
 
-A step that relied on such a reading would repeat its change, or count replicas that it has removed.
+A step that relied on such a read would repeat its change, or count replicas that it has already removed.
 """
 
 from collections.abc import Iterable
@@ -23,7 +23,7 @@ class OwnWrites:
             self._written[cluster, state.ref] = (int(state.resource_version), at_mono)
 
     def require_seen(self, cluster: ClusterName, states: Iterable[WorkloadState], began_mono: float) -> None:
-        """Raises Unavailable if a reading that began after a change does not have it."""
+        """Raises Unavailable if a read that began after a change does not show that change."""
         for state in states if self._written else ():
             version, at_mono = self._written.get((cluster, state.ref), (0, 0.0))
             behind = state.resource_version.isdecimal() and int(state.resource_version) < version

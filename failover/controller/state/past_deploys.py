@@ -40,9 +40,10 @@ def after_deploy(
 def reverted_deploys(
     deployed: Release, wanted: Release, past: Iterable[PastDeploy], *, by: str
 ) -> tuple[tuple[PastDeploy, tuple[str, ...]], ...]:
-    """Deploys of other people that `wanted` would revert, each with the objects concerned.
+    """Returns other people's deploys that `wanted` would revert, each with the affected objects.
 
-    An object goes back if its contents are what such a deploy replaced. It counts for the latest of these deploys alone.
+    An object is reverted if it returns to contents that a deploy replaced. Only the latest such deploy is reported for each
+    object.
     """
     old, new = _contents(deployed), _contents(wanted)
     changed = {str(ref): known - old[ref] for ref, known in new.items() if ref in old and known - old[ref]}
@@ -63,7 +64,7 @@ def sentence_of(deploy: PastDeploy, undone: Sequence[str]) -> str:
 
 
 def _contents(release: Release) -> PastDigests:
-    """What each object is, in any cluster."""
+    """Returns each object's digests and replica counts, over all clusters."""
     found: dict[ObjectRef, set[str]] = {}
     for items in {
         id(items): items for items in release.clusters.values()

@@ -1,4 +1,4 @@
-"""The probes in force. They follow from the policy, and from the load balancers to which the named members of steered names lead."""
+"""Builds the active probes from the policy, and from the load balancers behind the routing records that `steer` names."""
 
 from collections.abc import Callable, Iterable
 
@@ -55,7 +55,9 @@ class ActiveProbes:
         self.packed_checks = pack(self.checks)
 
     def follow_members(self, policy: Policy, zones: Iterable[ZoneState]) -> bool:
-        """Whether a member leads elsewhere now. A zone that cannot be read keeps its last targets."""
+        """Updates the probes, and returns whether any routing record's target has changed. An unreadable zone keeps its last
+        targets.
+        """
         before, states = (self._targets, self.members), list(zones)
         self._targets = self._targets | probe_targets(policy, states)
         self.members = self.members | _member_targets(states)
@@ -65,7 +67,7 @@ class ActiveProbes:
 
 
 def _member_targets(zones: Iterable[ZoneState]) -> dict[tuple[str, str], tuple[str, ...]]:
-    """By steered name and cluster: the targets of its members, at all providers."""
+    """Returns the targets of the routing records at all providers, by DNS name and cluster."""
     found: dict[tuple[str, str], tuple[str, ...]] = {}
     for held in (one for state in zones for one in state.record_sets):
         for member in (one for one in held.members if not one.foreign):
@@ -75,7 +77,9 @@ def _member_targets(zones: Iterable[ZoneState]) -> dict[tuple[str, str], tuple[s
 
 
 def probe_targets(policy: Policy, zones: Iterable[ZoneState]) -> dict[Subject, tuple[str, ...]]:
-    """The targets of each member that `steer` names, as far as these zones show them. Those of the first name count."""
+    """Returns the targets of each routing record that `steer` names in these zones. An application's first DNS name takes
+    precedence.
+    """
     found: dict[Subject, tuple[str, ...]] = {}
     states = {state.zone: state for state in zones}
     for application in policy.applications:

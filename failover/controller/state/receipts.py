@@ -10,7 +10,7 @@ RECEIPTS_KEPT = 10_000
 
 @dataclass(slots=True)
 class Receipts:
-    """The latest ones, by user and request id, each with its time."""
+    """The latest receipts, by user and request id, each with its time."""
 
     known: dict[tuple[str, str], tuple[RequestAnswered, datetime]] = field(default_factory=dict)
 

@@ -1,7 +1,8 @@
-"""What an application's objects should be: as its manifests say now, and as they were deployed last.
+"""Tracks each application's releases: the objects in its current manifests (`wanted`), and those deployed last (`deployed`).
 
-Incidents create the intended version, which is the last one whose rollout succeeded, and not what lies in the folder. Its bodies are kept in the store, but no
-Secret's: that comes from the folder, as long as its digest is the same.
+A failover creates the desired (`intended`) version: the last one that rolled out successfully, whatever the folder now
+contains. The store keeps that version's object bodies, except for Secrets. A Secret's body comes from the folder, as long as
+its digest is unchanged.
 """
 
 import json
@@ -36,11 +37,11 @@ NONE_OWED: Mapping[ClusterName, str] = {}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Deployed:
-    """The version that was deployed last, and who did it.
+    """The version that was deployed last, and by whom.
 
-    `bodies`: by digest, without those of Secrets. `owed`: clusters that could not be asked then, with their identity ("" if it
-    had not been read yet). `past`: this deploy and earlier ones, as far as they replaced something. `previous`: the version before this
-    one, whose bodies are kept as well.
+    `bodies`: by digest, without Secrets. `owed`: the clusters that were unreachable and still await the deploy, each with its
+    identity ("" if not yet read). `past`: this and earlier deploys, if they replaced anything. `previous`: the version before,
+    whose bodies are kept too.
     """
 
     release: Release
@@ -58,9 +59,9 @@ async def _nothing_to_read() -> None:
 
 @dataclass(slots=True)
 class Releases:
-    """The releases of all applications, and the bodies that their digests name.
+    """The releases of all applications, and the object bodies by digest.
 
-    `problems`: why the files of an application are not in force. `read_files`: takes on what they say at this moment.
+    `problems`: why an application's files could not be loaded. `read_files`: reloads the files now.
     """
 
     key: bytes = b""
@@ -150,7 +151,7 @@ class Releases:
             self._offered = {name: body for name, body in self._offered.items() if name in named}
 
     def note_deployed(self, found: Deployed) -> None:
-        """Take in what was deployed, now or before a restart."""
+        """Registers a deploy, either a new one or one loaded after a restart."""
         self.deployed[found.release.application] = found
         self._bodies.update(found.bodies)
 
@@ -161,9 +162,9 @@ class Releases:
         at: datetime,
         owed: Mapping[ClusterName, str] = NONE_OWED,
     ) -> Deployed:
-        """What a deploy of this version leaves to remember, to be saved before the first change. `owed`: see `Deployed`.
+        """Returns the record of a deploy, which must be saved before the first change. `owed`: see `Deployed`.
 
-        A version that is unproven, or was never fully promoted, is no target for a rollback.
+        A version whose rollout did not succeed, or was never fully promoted, does not become the rollback target.
         """
         before = self.deployed.get(release.application)
         past = after_deploy(
@@ -200,14 +201,16 @@ class Releases:
         }
 
     def in_force(self) -> tuple[Release, ...]:
-        """The intended versions, also for clusters that joined since: an incident may need them."""
+        """Returns the desired versions, extended to clusters that joined after the deploy: a failover may need those clusters."""
         return tuple(
             self._with_promoted(_with_new_clusters(release, self.wanted.get(name)))
             for name, release in self.intended().items()
         )
 
     def _with_promoted(self, release: Release) -> Release:
-        """A new Rollout skips its steps. So a cluster that lacks it gets the last version that was fully promoted."""
+        """Gives clusters that lack an Argo Rollout the last fully promoted version, because a newly created Rollout skips its
+        steps.
+        """
         lacking, before = (
             self.unpromoted.get(release.application),
             self.deployed[release.application].previous,
@@ -222,7 +225,10 @@ class Releases:
         return replace(release, clusters=clusters)
 
     def once_cron_jobs(self, cluster: ClusterName, owned: Collection[ObjectRef]) -> list[ObjectRef]:
-        """The CronJobs that are due in one cluster and the event consumers, by any version that this cluster has or may get. `owned`: ours there."""
+        """Returns the single-cluster CronJobs and the event consumers of every version that this cluster has or may get.
+
+        `owned`: the objects that failover manages there.
+        """
         releases = (
             *self.wanted.values(),
             *self.intended().values(),
@@ -286,7 +292,7 @@ class Releases:
 
 
 def version_of(clusters: Mapping[ClusterName, tuple[WantedObject, ...]]) -> str:
-    """Names what clusters hold, however many they are: one that joins makes no new version."""
+    """Returns a version id for these objects. The number of clusters has no effect, so a joining cluster makes no new version."""
     kinds = {id(items): items for items in clusters.values()}
     found = {
         # An autoscaled workload counts as 0 here, so one that is stopped needs another number.
@@ -324,7 +330,7 @@ def _as_before(items: tuple[WantedObject, ...], before: tuple[WantedObject, ...]
 
 
 def _digests_of(release: Release) -> set[str]:
-    """Of all its objects. Clusters without an override of their own share one tuple."""
+    """Returns the digests of all objects in a release. Clusters without an override share one tuple."""
     kinds = {id(items): items for items in release.clusters.values()}
     return {item.digest for items in kinds.values() for item in items}
 
@@ -339,6 +345,6 @@ def deployed_json(found: Deployed, stored: str = "") -> str:
 
 
 def deployed_of(text: str) -> Deployed:
-    """The opposite. Raises DecodeError."""
+    """The inverse of `deployed_json`. Raises DecodeError."""
     found: Deployed = from_newer(Deployed, json.loads(text))
     return found

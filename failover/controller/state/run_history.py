@@ -1,4 +1,4 @@
-"""Derives the open moves, the resting replicas and the last written record sets from all runs."""
+"""Derives from all runs what awaits failback (`moves`), the baseline (`resting`) replicas, and the last written DNS record sets."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -34,7 +34,9 @@ from failover.planner.target.cluster_replicas import OpenMoves, unexplained
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Folded:
-    """The records of resting replicas after the oldest runs, most of which are no longer kept. `runs`: those of them that still are."""
+    """The baseline replica records that result from the oldest runs, most of which have been dropped. `runs`: those still in
+    memory.
+    """
 
     records: RestingRecords = field(default_factory=dict)
     runs: frozenset[RunId] = frozenset()
@@ -42,7 +44,7 @@ class Folded:
     """The workloads whose records a restored journal has taken from the clusters."""
 
     def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> "Folded":
-        """With these runs too. `kept`: the runs that stay in memory."""
+        """Returns a copy that also includes the runs in `oldest`. `kept`: the runs that stay in memory."""
         new = self.pending(oldest)
         records = fold_resting(new, self.records) if new else self.records
         runs = self.runs.union(run.id for run in oldest).intersection(kept)
@@ -55,7 +57,7 @@ class Folded:
         return [after_recovery(run, self.recovered) if run.id in overtaken else run for run in new]
 
     def recovering(self, event: BaselinesRecovered, runs: Mapping[RunId, Run]) -> "Folded":
-        """With all finished runs, and then the baselines from a cluster's copy."""
+        """Returns a copy that includes all finished runs, and then the baselines recovered from a cluster's backup."""
         folded = self.after([run for run in runs.values() if run.state.final], runs)
         notes = recovered_by(event, [run for run in runs.values() if not run.state.final])
         latest = {one.workload: one for one in (*self.recovered, *notes)}
@@ -65,7 +67,7 @@ class Folded:
 
 
 class RunHistory:
-    """Each answer is computed once: runs change with the journal, and every tick asks."""
+    """Cached facts about all runs. Every tick needs them, but they change only with the journal."""
 
     def __init__(
         self,
@@ -113,7 +115,7 @@ class RunHistory:
         return former_ttls(self.runs)
 
     def moves_as_read(self, inventories: Mapping[ClusterName, ClusterInventory], now: Now) -> OpenMoves:
-        """With the records that were forgotten, and that the inventories show to be needed."""
+        """Returns `moves`, plus the dropped baseline records that the inventories show are still needed."""
         moves, records = self.moves, self._records
         again = {
             one.ref: records[one.ref]
@@ -152,7 +154,7 @@ class RunHistory:
 
     @cached_property
     def preparations(self) -> dict[ApplicationName, tuple[Run, ...]]:
-        """Those whose replicas stand, by application."""
+        """The pre-scaling runs whose replicas still exist, by application."""
         return standing_preparations(self.runs)
 
     @cached_property
@@ -167,7 +169,7 @@ class RunHistory:
 
     @cached_property
     def unfinished_deploys(self) -> frozenset[Unfinished]:
-        """What clusters did not get because they fell silent."""
+        """The deploys that clusters missed because they became unreachable."""
         return fell_silent(self.runs)
 
     @cached_property

@@ -1,6 +1,6 @@
-"""Finds the bodies of objects. A Secret whose files have changed or are gone is read in a cluster that has it.
+"""Finds object bodies by digest. If a Secret's file has changed or is gone, the Secret is read from a cluster that has it.
 
-What is read there is used at once. No document, journal or log has it.
+Such a Secret is used at once, and never written to a document, journal or log.
 """
 
 import asyncio
@@ -45,7 +45,7 @@ async def body_of(context: Context, ref: ObjectRef, api_version: str, digest: st
 async def with_bodies(
     context: Context, release: Release, cluster: ClusterName
 ) -> list[tuple[WantedObject, str]]:
-    """What a cluster should hold, as far as the bodies can be found."""
+    """Returns the objects that a cluster should have, with their bodies. Omits objects whose body cannot be found."""
     found = []
     for item in release.clusters.get(cluster, ()):
         body = await body_of(context, item.ref, item.api_version, item.digest)
@@ -77,7 +77,9 @@ async def require_secrets(
 
 
 async def lacking_secret(context: Context, run: Run, cluster: ClusterName) -> Refusal | None:
-    """Why a person's deploy must halt before it changes a cluster: the values of pushed Secrets went with the last leader."""
+    """Returns a refusal that halts a person's deploy before it changes a cluster, if pushed Secret values were lost with the last
+    leader.
+    """
     pushed = any(
         one.withheld
         for name in run.applications

@@ -1,4 +1,8 @@
-"""Collects from the journal what a change of the policy may concern: the open moves, and the names of ours."""
+"""Collects from the journal what a policy change could affect (the `stakes`).
+
+These are the moves that are running or await failback, and the DNS names that failover manages. `stand_ins` are the clusters
+with replacement replicas.
+"""
 
 from collections.abc import Collection, Iterable, Iterator
 
@@ -14,7 +18,7 @@ def stakes_of(context: Context) -> Stakes:
 
 
 def _finished(context: Context) -> Iterator[OpenMove]:
-    """One move for each domain, as in `status`. A preparation may have started the replicas that stand in."""
+    """Yields one move per domain, as in `status`. Its replacement replicas may have been started by pre-scaling."""
     displacements = context.history.displacements
     for domain in dict.fromkeys(one.domain for one in displacements if one.moved):
         own = [one for one in displacements if one.domain == domain and one.moved]
@@ -32,7 +36,7 @@ def _finished(context: Context) -> Iterator[OpenMove]:
 
 
 def _changed_clusters(context: Context, applications: Collection[ApplicationName]) -> set[ClusterName]:
-    """The clusters in which these applications do not run their resting replicas, whichever run has changed them."""
+    """Returns the clusters in which any run has left these applications above or below their baseline replicas."""
     return {
         name
         for records in context.history.moves.records.values()

@@ -22,7 +22,7 @@ class StoreSpace:
         return ({own_name: self.own} if self.own else {}) | dict(self.others)
 
     def refusals(self) -> Iterator[Refusal]:
-        """For a deploy, a push or a drill: these could use up the space that an evacuation needs."""
+        """Refuses a deploy, push or drill when the store is nearly full: it could use up the space that an evacuation needs."""
         spaces = {f"the volume of controller {name}": one for name, one in self.others.items()}
         spaces |= {"the volume of the acting controller": self.own} if self.own else {}
         for one in self.members:

@@ -1,7 +1,7 @@
-"""Finds out whether an object was created, where the cluster gave no answer and the run has ended without one (I19).
+"""Finds out whether an object was created, when the run ended without an answer from the cluster (I19).
 
-The journal has the intent. An object that carries the application and the digest of that intent enters the ledger, so that `prune` and
-`delete` remove it like any other.
+The journal has the intent. If the live object carries that intent's application and digest, it enters the ledger of managed
+objects, so that `prune` and `delete` remove it like any other.
 """
 
 import asyncio

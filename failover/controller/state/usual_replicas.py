@@ -1,4 +1,7 @@
-"""Remembers the replicas that served each workload's clients when the fleet was last in order (see `planner/intended/overload.py`)."""
+"""Remembers each workload's `usual` replicas: those that served its clients when the fleet was last in a normal state.
+
+`planner/intended/overload.py` compares with these to detect an overload.
+"""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TypeAlias
@@ -14,16 +17,16 @@ Key: TypeAlias = tuple[ApplicationName, WorkloadRef]
 
 
 class UsualReplicas:
-    """It is stored with the demand, so that neither a restart nor a restored backup turns an overload into the usual state."""
+    """The usual replicas. Stored with the demand, so that neither a restart nor a restored backup makes an overload look normal."""
 
     def __init__(self) -> None:
         self.replicas: dict[Key, Mapping[ClusterName, int]] = {}
         self.has_new_workloads = False
-        """Whether it has learnt of a workload since the last `dump`. The controller then stores it at once."""
+        """Whether a workload was added since the last `dump`. The controller then saves at once."""
         self._overloaded_since: dict[Key, float] = {}
 
     def note(self, loads: Mapping[Key, Load], known: Collection[Key], mono: float) -> None:
-        """Takes the result of a comparison. `known`: the workloads of the policy. One whose load is unknown keeps its replicas."""
+        """Updates the usual replicas from `loads`. `known`: the policy's workloads. A workload with unknown load keeps its entry."""
         for key, load in loads.items():
             self.has_new_workloads |= key not in self.replicas
             self.replicas[key] = load.usual
@@ -36,7 +39,7 @@ class UsualReplicas:
             self._overloaded_since.pop(key, None)
 
     def dump(self) -> list[list[object]]:
-        """Rows beside those of the demand. They end with a list, so an earlier release skips them."""
+        """Returns rows to store with the demand's rows. Each ends with a list, so an earlier release skips it."""
         self.has_new_workloads = False
         return [
             [name, ref.object_kind, ref.namespace, ref.name, sorted(replicas.items())]

@@ -1,6 +1,6 @@
-"""Finds the clusters whose objects are of another version than the intended one, by the digests on the live objects.
+"""Finds the clusters whose objects differ from the desired version, by the digests on the live objects.
 
-The ledger stands in for an object that was not read since we last applied it.
+For an object that was not read since failover last applied it, the ledger's digest is used.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -24,7 +24,10 @@ LiveDigests = Mapping[ClusterName, tuple[tuple[OwnedObject, str], ...]]
 def live_digests(
     owned: Mapping[ObjectRef, OwnedObject], reading: ClusterObjects, releases: Iterable[Release]
 ) -> tuple[tuple[OwnedObject, str], ...]:
-    """`owned`: the ledger's rows when the reading began. An object with another UID counts if it has the intended version."""
+    """Returns the ledger rows whose live object has another digest, each with that digest.
+
+    `owned`: the ledger's rows when the read began. An object with another UID counts if it has the desired version.
+    """
     intended = {item.digest for release in releases for item in release.clusters.get(reading.cluster, ())}
     rows = ((owned.get(state.ref), state) for state in reading.states if state.exists and state.digest)
     return tuple(
@@ -103,7 +106,7 @@ def _newer(
 def unpromoted(
     policy: Policy, inventories: Mapping[ClusterName, ClusterInventory]
 ) -> dict[ApplicationName, frozenset[ClusterName]]:
-    """See `Releases.unpromoted`. A Rollout without replicas passes or keeps its steps whatever the version is worth."""
+    """Computes `Releases.unpromoted`. Ignores Rollouts without replicas, whose progress says nothing about the version."""
     found = {}
     for application in policy.applications:
         states = [
@@ -130,7 +133,9 @@ def _is_unknown(item: WantedObject, releases: Releases, ledger: ObjectLedger) ->
 def _other_rows(
     name: ApplicationName, items: Iterable[WantedObject], owned: Mapping[ObjectRef, OwnedObject]
 ) -> list[OwnedObject]:
-    """Applications share namespaces, and Jobs and hooks run only at their occasions."""
+    """Returns the rows with another digest. Skips namespaces, which are shared, and Jobs and hooks, which run only at certain
+    times.
+    """
     return [
         row
         for item in items
