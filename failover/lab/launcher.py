@@ -1,6 +1,8 @@
-"""Starts a lab's processes as forks of one that has imported everything: ten interpreters would take seconds of CPU to begin.
+"""Starts a lab's processes by forking a launcher that has already imported everything. Ten new interpreters would take seconds of
+CPU to start.
 
-It reads one request a line from its input, and answers each with one line. When its input ends, it kills what still runs.
+The launcher reads one request per line from stdin and answers with one line. When stdin closes, it kills its remaining
+children.
 """
 
 import contextlib
@@ -37,7 +39,9 @@ IMPORTED = (
 """What `failover run` and `failover vantage` import once they know their command."""
 POLL_S = 0.01
 PLAIN_TLS = {"OPENSSL_CONF": os.devnull}
-"""A machine may prefer curves that make each of a lab's thirty handshakes a second take five times as long."""
+"""Ignores the machine's OpenSSL settings. They may prefer curves that are five times slower, and a lab makes thirty handshakes a
+second.
+"""
 
 
 class LaunchedProcess:
@@ -65,7 +69,7 @@ class LaunchedProcess:
 
 
 class Launcher:
-    """The lab's side. Threads may share it."""
+    """The lab's client for the launcher process. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -128,7 +132,9 @@ def _serve() -> None:
 
 
 def _exit_code(children: dict[int, int | None], pid: int) -> int | None:
-    """None while it runs. A process that has ended keeps its pid until it is asked for, so no signal reaches another process."""
+    """A child's exit code; None while it runs. An exited child keeps its pid until this call, so no signal can reach an unrelated
+    process.
+    """
     if children[pid] is None:
         ended, status = os.waitpid(pid, os.WNOHANG)
         children[pid] = os.waitstatus_to_exitcode(status) if ended else None

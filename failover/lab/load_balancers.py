@@ -28,7 +28,7 @@ class LabLoadBalancers:
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> None:
-        """Begin to follow them."""
+        """Starts watching the Services."""
         self._task = asyncio.ensure_future(self._run())
 
     async def _run(self) -> None:
@@ -48,7 +48,7 @@ class LabLoadBalancers:
             await asyncio.sleep(STEP_S)
 
     def _answering(self) -> Iterator[tuple[str, int]]:
-        """Address and port of each Service with a ready pod. Gives those an address that have none."""
+        """Address and port of each LoadBalancer Service with a ready pod. Also assigns missing addresses."""
         for item in list(self._store.select(SERVICES, None)):
             spec = item.get("spec") or {}
             if spec.get("type") != "LoadBalancer":

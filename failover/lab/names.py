@@ -1,7 +1,7 @@
-"""The process of the lab's DNS: the API and name servers of each provider, and their faults.
+"""The lab's DNS process: the API and name servers of each provider, and their faults.
 
-`rfc2136` is a primary with a secondary. The others are the stand-ins of `lab.providers`. Several
-providers serve the same zone.
+`rfc2136` is a primary with a secondary. The other providers are the fakes in `lab.providers`. Several providers serve the same
+zone.
 """
 
 import asyncio
@@ -142,7 +142,7 @@ async def _start_servers(config: dict[str, Any], ports: Sequence[int]) -> list[N
 
 
 def main() -> None:
-    """Serve what the file says that the command line names."""
+    """Serves the configuration file named on the command line."""
     file = Path(sys.argv[1])
     asyncio.run(serve(json.loads(file.read_text()), file.with_suffix(".sock")))
 

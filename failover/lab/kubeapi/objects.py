@@ -71,7 +71,7 @@ def timestamp() -> str:
 class ObjectStore:
     """All objects of one cluster. Returned objects are copies unless a method says otherwise.
 
-    `on_change` is called for the kubelets, `save_change` for the file that stands in for etcd.
+    `on_change` notifies the kubelets. `save_change` writes to the file that replaces etcd.
     """
 
     version: int = 100

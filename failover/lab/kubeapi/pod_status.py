@@ -31,7 +31,7 @@ def new_pod(kind: Kind, owner: Object, name: str) -> Object:
 
 
 def unschedulable(nodes: int) -> Object:
-    """The status of a pod for which no node has room."""
+    """The status of a pod that fits on no node."""
     message = f"0/{nodes} nodes are available: {nodes} Insufficient cpu."
     found = {**_condition("PodScheduled", False), "reason": "Unschedulable", "message": message}
     return {"phase": "Pending", "conditions": [found]}

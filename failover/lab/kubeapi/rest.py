@@ -22,7 +22,7 @@ from failover.lab.kubeapi.writes import WriteRequest, after_write, created, scal
 
 PAGE_MAX = 500
 BOOKMARK_S = 2
-"""So long before the end of a watch, a real server sends a bookmark."""
+"""How long before the end of a watch a real server sends a bookmark."""
 NAMESPACES = KINDS["", "namespaces"]
 
 
@@ -243,7 +243,7 @@ class RestRoutes:
         return web.json_response(self.store.delete(kind, namespace, name))
 
     def _with_token(self, kind: Kind, item: Object) -> Object:
-        """A Secret for a service account gets its token, which a controller of a real cluster writes."""
+        """Fills in the token of a service account Secret, as a real cluster's token controller would."""
         if kind.kind != "Secret" or item.get("type") != "kubernetes.io/service-account-token":
             return item
         token = base64.b64encode(self.access.issue_token().encode()).decode()

@@ -1,4 +1,6 @@
-"""Decides what becomes of a workload's pods: how many it wants, and which go when its template has changed."""
+"""Simulates rolling updates: decides which of a workload's pods to stop and how many to create, and computes the workload's
+status.
+"""
 
 import json
 import zlib
@@ -27,9 +29,9 @@ def template_hash(item: Object) -> str:
 
 
 def next_step(kind: Kind, item: Object, pods: Sequence[Object], wanted: int) -> RolloutStep:
-    """A step of a rolling update: a Deployment starts a quarter more first, others replace one pod after the other.
+    """The next step of a rolling update. A Deployment surges by 25%, and other built-in kinds replace one pod at a time.
 
-    A ReplicaSet keeps the pods that it has.
+    A ReplicaSet keeps its existing pods.
     """
     pods = sorted(pods, key=lambda pod: not _is_ready(pod))
     present = template_hash(item)

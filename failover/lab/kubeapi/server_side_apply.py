@@ -119,7 +119,7 @@ def with_scaled_by(before: Object, after: Object, manager: str | None, field: st
 
 
 def merged(live: Any, sent: Any, field: str = "", *, keyed: bool = True) -> Any:
-    """What was sent over what is there. Elements of lists with keys are merged one by one."""
+    """Merges the sent value into the live one. Lists with keys are merged element by element."""
     if isinstance(live, dict) and isinstance(sent, dict) and field not in ATOMIC:
         result = dict(live)
         for key, item in sent.items():

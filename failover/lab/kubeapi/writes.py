@@ -32,7 +32,7 @@ class WriteRequest:
 
 
 def after_write(write: WriteRequest, before: Object | None) -> Object:
-    """The whole object. `before`: as it is, not changed; None if it does not exist. Raises ApiError."""
+    """The whole object after the write. `before`: the current object, which is not modified, or None. Raises ApiError."""
     kind = write.kind
     if write.applies and not write.subresource:
         after = _applied(write, before)
@@ -83,7 +83,7 @@ def _applied(write: WriteRequest, before: Object | None) -> Object:
 
 
 def _field_conflict(error: ApplyConflict) -> ApiError:
-    """In the real server's words."""
+    """The 409 for field conflicts, worded as by a real server."""
     count = len(error.fields)
     told = "; ".join(f"{owner}: {field}" for owner, field in error.fields)
     causes = [
