@@ -1,6 +1,6 @@
-"""Carries out operators' commands. The same code runs inside the controller and in a command without one.
+"""Carries out operators' commands, both inside the controller and in a command without a controller.
 
-A verb takes its request and the caller, and returns plain data. Refusals are raised as `Refused`.
+A `verb` is a command handler: it takes the request and the caller, and returns plain data. Refusals are raised as `Refused`.
 """
 
 import asyncio
@@ -109,7 +109,7 @@ def _without_space(context: Context, plan: Plan) -> tuple[Refusal, ...]:
 
 
 class Commands:
-    """The verbs about runs, and `others`. `alone`: no controller is running, so verdicts come from a single probe from here."""
+    """Handles the commands about runs, plus `others`. `alone`: no controller runs, so verdicts come from one local probe."""
 
     def __init__(
         self,
@@ -182,9 +182,9 @@ class Commands:
         return leave(self._context, request)
 
     async def start(self, request: api.Starting, caller: Caller) -> api.Data:
-        """Plan again, and start only if the plan is still the one that the person saw (`hash`).
+        """Plan again, and start only if the plan still matches the `hash` that the person saw.
 
-        One that supersedes another run is made again once that has stopped: what it changes until then is part of both.
+        A plan that supersedes another run is instead remade after that run stops, to account for the run's last changes.
         """
         found = await self._prepare(request, caller)
         taken = (
@@ -321,7 +321,7 @@ class Commands:
         *,
         read_only: bool,
     ) -> PlanAndRefusals:
-        """`read_only`: for `get` and `diff`, which no run holds up."""
+        """Make a plan and check the guards. `read_only`: ignore runs in progress, for `get` and `diff`."""
         context = self._context
         snapshot, situation = as_after(taken, context, wanted, judgement)
         snapshot = snapshot_for_request(snapshot, context, wanted, objects)
@@ -349,7 +349,7 @@ class Commands:
     async def _read_objects(
         self, wanted: PlanRequest, *, seen: bool = False, keep: bool = False
     ) -> ObjectReadings:
-        """The objects that a deploy or a removal is about, as they stand now."""
+        """Read the current state of the objects that a deploy or removal affects."""
         if wanted.run_kind.removes_objects:
             return await read_owned_objects(self._context, rows_to_remove(self._context, wanted))
         if self._alone and wanted.run_kind is not RunKind.DEPLOY and not wanted.run_kind.about_names:
@@ -374,7 +374,7 @@ class Commands:
         caller: Caller,
         taken: tuple[Run, ...] = (),
     ) -> api.Data:
-        """`taken`: runs that have stopped for this one."""
+        """Save the release or deletion order, and open a run if needed. `taken`: the runs that it supersedes."""
         actor, ids, news = caller.actor, [run.id for run in taken], self._needs_saving(plan)
         async with AsyncExitStack() as saved:
             if (news or not plan.is_empty) and plan.run_kind.removes_objects:
@@ -416,7 +416,7 @@ class Commands:
         }
 
     def _needs_saving(self, plan: Plan) -> bool:
-        """Whether the plan has something to remember, though it may change nothing now."""
+        """Whether the plan must be recorded even if it changes nothing now."""
         if plan.run_kind.removes_objects:
             return is_news(self._context, plan)
         return release_needs_saving(self._context, plan)
@@ -453,7 +453,7 @@ class Commands:
         return await self._move(run, caller, [approved], state="running")
 
     async def _move(self, run: Run, caller: Caller, events: list[Entry], **said: str) -> api.Data:
-        """Journals what a person has said of a run."""
+        """Journal a person's approval, abort or resumption of a run."""
         answer = {"run": run.id, **said}
         await self._context.append([*((run.id, one) for one in events), *caller.receipt(answer)])
         self._runner.poke()

@@ -1,4 +1,4 @@
-"""Says what a person types to go ahead where rules refuse a plan, and which of their overrides changed nothing."""
+"""Suggests the `--override` command for a refused plan, and points out overrides that were not needed."""
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -13,14 +13,16 @@ PlanAndRefusals = tuple[Plan, tuple[Refusal, ...]]
 """A plan with the refusals of the whole run."""
 
 ROUNDS_MAX = 6
-"""Behind each refusal may stand another one: at most so many plans are made to find them all."""
+"""The most plans made to find all refusals, since overriding one refusal can reveal another."""
 NAMED = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hint:
-    """`rules`: what a person overrides so that the whole plan goes ahead. `reasons`: a sentence for each refusal or rule
-    among them that the first plan does not show, such as `solo: single-writer: ... runs in both north-1 and south-1`.
+    """`rules`: the overrides that let the whole plan go ahead.
+
+    `reasons` explains each of their refusals or rules that the first plan does not show, such as `solo: single-writer: ... runs
+    in both north-1 and south-1`.
     """
 
     rules: tuple[str, ...] = ()
@@ -51,7 +53,7 @@ async def hint_for(
 
 
 def _reasons(rules: Iterable[str], met: Sequence[Refusal], shown: Sequence[Refusal]) -> Iterator[str]:
-    """A rule such as `cordoned` refuses nothing under its own name, so the table of rules explains it."""
+    """Explain hidden refusals. A rule with no refusal of its own, such as `cordoned`, gets its general description."""
     for code in rules:
         own = [one for one in dict.fromkeys(met) if one.code == code]
         hidden = [one for one in own if one not in shown]

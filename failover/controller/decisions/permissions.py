@@ -1,4 +1,4 @@
-"""Decides what a user may do: by its role, and by the applications that it is limited to."""
+"""Authorizes commands by the user's role and by the applications to which the user is limited."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -28,7 +28,7 @@ RESPONDERS_KINDS = frozenset(
         RunKind.SUSPENSION,
     }
 )
-"""They move what was deployed. Every other kind of run needs an admin."""
+"""The kinds of run that a responder may start, which only move deployed applications. Other kinds need an admin."""
 
 
 def require_route(user: User, route: api.Route[Any]) -> None:
@@ -46,7 +46,7 @@ def _require_role(user: User, role: Role, what: str) -> None:
 
 
 def as_user(context: Context, user: User, route: api.Route[Any], request: api.Request) -> api.Request:
-    """The request as this user may give it. Raises NotPermitted."""
+    """Authorize the request and narrow it to the user's applications. Raises NotPermitted."""
     if isinstance(request, api.WithSecrets) and request.secrets:
         _require_role(user, Role.ADMIN, "sending Secrets")
     if user.applications and isinstance(request, api.PushingApplication):
@@ -84,7 +84,7 @@ def as_user(context: Context, user: User, route: api.Route[Any], request: api.Re
 
 
 def require_own(user: User | None, plan: Plan | None, runs: Iterable[Run] = ()) -> None:
-    """A limited user's plan takes no replicas from other applications, and stops no run of theirs. Raises NotPermitted."""
+    """Raises NotPermitted if a limited user's plan takes replicas from other applications or stops their runs."""
     if user is not None and user.applications:
         for one in (*([plan] if plan else ()), *(run.plan for run in runs)):
             names = {*one.changed, *(part.application for part in one.applications if part.left_out is None)}
@@ -95,7 +95,7 @@ def require_own(user: User | None, plan: Plan | None, runs: Iterable[Run] = ()) 
 
 
 def require_no_adoption(user: User | None, plan: Plan, policy: Policy) -> None:
-    """A team names its own objects, so an adoption would let it take any object in its namespaces. Raises NotPermitted."""
+    """Raises NotPermitted if a team adopts objects without being allowed to: it could claim any object in its namespaces."""
     if user is None or not user.applications or {"not-ours", "conflict"}.isdisjoint(plan.overrides):
         return
     planned = {part.application for part in plan.applications}

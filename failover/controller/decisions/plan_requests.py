@@ -159,5 +159,5 @@ def _zone(context: Context, text: str) -> Domain:
 
 
 def _prunes_whole_cluster(kind: RunKind, request: api.Planning) -> bool:
-    """Whether everything of ours goes from a domain, whatever the manifests say."""
+    """Whether the prune deletes all objects managed by failover in a domain, regardless of the manifests."""
     return kind is RunKind.PRUNE and bool(request.domain)

@@ -35,7 +35,7 @@ from failover.policy.teams.review import shadowed_fields, undone_pushes
 
 CLUSTERS_CHECKED = 20
 RECEIPT_ITEMS_MAX = 20
-"""Of the warnings, and of the consequences, that the journal keeps with a push."""
+"""The most warnings, and the most consequences, that the journal keeps for a push."""
 
 
 class PolicyCommands:
@@ -68,7 +68,7 @@ class PolicyCommands:
         }
 
     async def stakes(self, request: api.Nothing, caller: Caller) -> api.Data:
-        """For `policy diff`, which works out the consequences itself: a viewer sends the controller no policy."""
+        """Return the data from which `policy diff` computes consequences locally, since a viewer cannot send a policy."""
         found: api.Data = to_plain(stakes_of(self._context))
         return found
 
@@ -96,7 +96,7 @@ class PolicyCommands:
         }
 
     async def get(self, request: api.Revision, caller: Caller) -> api.Data:
-        """Only those who may push get the digests of Secrets, and their key."""
+        """Return a policy revision. Only users who may push get the Secrets' digests and the digest key."""
         releases, source, known = (
             self._context.releases,
             self._source,
@@ -212,7 +212,7 @@ class PolicyCommands:
         }
 
     async def _undo(self, request: api.Pushing, caller: Caller) -> None:
-        """Comes before the new revision: after a crash between the two, no push is in force outside its boundary."""
+        """Undo the named team pushes. Call this before saving the revision, so that a crash leaves no push outside its boundary."""
         for name, last in (await self._undone(request)).items():
             revision = TeamRevision(
                 number=last.number + 1,
@@ -224,7 +224,7 @@ class PolicyCommands:
             await self._teams.save(name, None, revision, self._context.leadership.epoch)
 
     async def _warnings(self, result: LoadResult, request: api.Pushing) -> list[str]:
-        """Raises Refused if it newly names a file that this controller lacks."""
+        """Return the push's warnings. Raises Refused if the policy newly names a file that this controller lacks."""
         before, after = self._context.policy, result.policy
         lacking, warnings = await asyncio.to_thread(_lacking, before, after)
         if lacking and before.fleet.name:
@@ -236,7 +236,7 @@ class PolicyCommands:
         return [*undone, *map(str, result.warnings), *shadowed_fields(result), *(*lacking, *warnings)[:10]]
 
     def _consequences(self, after: Policy) -> list[api.Data]:
-        """Raises Refused if it renames a cluster of an open move."""
+        """Return the push's consequences. Raises Refused if it renames a cluster in a move that awaits failback."""
         stakes = stakes_of(self._context)
         found = consequences_of(self._context.policy, after, stakes.moves, stakes.owned)
         if refusals := [one.refusal for one in found if one.refusal is not None]:
@@ -256,7 +256,7 @@ class PolicyCommands:
         }
 
     async def push(self, request: api.Pushing, caller: Caller) -> api.Data:
-        """The revision holds the request's id: after a crash before the journal entry, the same request only completes it."""
+        """Store a new revision with the request's id, so that a retry after a crash only adds the missing journal entry."""
         context, actor, asked = self._context, caller.actor, caller.request_id
         async with self._pushing:
             revision = next(

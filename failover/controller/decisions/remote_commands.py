@@ -1,4 +1,4 @@
-"""Carries out the commands of users. A change happens once, however often its request arrives, and at whichever leader."""
+"""Carries out remote users' commands. Each change happens only once, even if the request is retried or reaches a new leader."""
 
 import asyncio
 import json
@@ -20,12 +20,12 @@ from failover.model.user import User
 ExecuteRequest = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
 RequestKey = tuple[str, str]
 REMEMBERED = 1000
-"""Refusals are not journaled. They are remembered, so that a late copy of a refused request changes nothing either."""
+"""How many refusals are kept in memory, so that a late duplicate is refused too. Refusals are not journaled."""
 UNDECIDED = (StoreError, Conflict, NotLeader)
 
 
 class RemoteCommands:
-    """`carry_out`: as for a local command."""
+    """Authorizes and deduplicates remote commands. `carry_out`: the function that also executes local commands."""
 
     def __init__(self, context: Context, carry_out: ExecuteRequest) -> None:
         self._context, self._carry_out = context, carry_out

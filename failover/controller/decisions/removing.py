@@ -1,4 +1,7 @@
-"""Selects the objects that `delete` and `prune` remove, reads their state, and saves the deletion order."""
+"""Selects the objects that `delete` and `prune` remove, reads their state, and saves the deletion order.
+
+The `ledger` lists the objects that failover manages. The saved order lets unreachable clusters catch up later.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
@@ -40,7 +43,7 @@ from failover.planner.failback.failback import placed_in
 class Removal:
     """A request, and the ledger rows of the objects that it removes, by cluster.
 
-    `unanswered`: the objects that it would remove too, if their creation had had an answer.
+    `unanswered`: objects that would be removed too, but whose create request got no response.
     """
 
     request: PlanRequest
@@ -133,9 +136,7 @@ def _is_extra(context: Context, cluster: ClusterName, row: OwnedObject) -> bool:
 
 
 async def read_owned_objects(context: Context, removal: Removal) -> ObjectReadings:
-    """Read the state of these objects, and the facts that may keep them. A cluster that does not answer has `taken_mono` None,
-    and delays no other.
-    """
+    """Read the objects' state and any reasons to keep them. An unreachable cluster gets `taken_mono` None, and delays no other."""
     request = removal.request
     if request.run_kind is RunKind.DELETION and request.by_person:
         with suppress(UsageError):  # the last valid policies hold
@@ -212,7 +213,7 @@ def _has_only_new_pods(context: Context, cluster: ClusterName, ref: ObjectRef) -
 def _of_other_applications(
     context: Context, request: PlanRequest, cluster: ClusterName, owned: tuple[OwnedObject, ...]
 ) -> RemovalFacts:
-    """The facts from other applications' manifests. They have no say over a cluster that leaves the fleet."""
+    """Find other applications' claims on these objects. Claims are ignored for a cluster that leaves the fleet."""
     if request.domain.kind is DomainKind.CLUSTER or request.run_kind is RunKind.HANDOVER:
         return RemovalFacts()
     going = request.applications if request.run_kind is RunKind.DELETION else ()
@@ -224,7 +225,7 @@ def _of_other_applications(
 
 
 async def _listings(port: Cluster, refs: Sequence[ObjectRef], only: str = "") -> tuple[Listing, ...]:
-    """An error leaves the contents unknown."""
+    """List the contents of these objects. After an error, the contents are marked as unknown."""
     try:
         async with asyncio.timeout(READ_S):
             return await port.contents_of(refs, only) if refs else ()
@@ -247,7 +248,7 @@ def is_news(context: Context, plan: Plan) -> bool:
 
 
 def _settles_a_debt(context: Context, part: ApplicationPlan) -> bool:
-    """Whether the plan shows that an object stays whose removal a cluster still owes."""
+    """Whether the plan keeps an object whose deletion is still pending in a cluster."""
     deletion = context.releases.deletions.ordered.get(part.application)
     if deletion is None or not deletion.whole:
         return False
@@ -262,9 +263,9 @@ def staying_uids(context: Context, rows: Iterable[ObjectRow]) -> tuple[str, ...]
 
 @asynccontextmanager
 async def ordered(context: Context, plan: Plan, actor: str) -> AsyncIterator[None]:
-    """Saves a person's deletion order before the first removal, so that unreachable clusters can catch up later.
+    """Save a person's deletion order before the first removal, so that unreachable clusters can catch up later.
 
-    A refusal restores the previous orders. After a failed write the order may stand, and the error says so.
+    A refusal restores the previous orders. After a failed write the order may still have been saved, and the error says so.
     """
     deletions, store, epoch = context.releases.deletions, context.ports.store, context.leadership.epoch
     before, new = dict(deletions.ordered), list(_orders(context, plan, actor))

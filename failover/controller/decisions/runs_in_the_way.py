@@ -1,4 +1,4 @@
-"""Tells a person about the runs that hold the applications of their plan."""
+"""Adds notes to a plan and its refusals about other runs that are changing, or have changed, the same applications."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ from failover.model.reasons import Refusal
 
 
 def with_runs_under_way(plan: Plan, context: Context) -> Plan:
-    """The plan, with a note for each application that a run is changing: `get` and `diff` look beside it."""
+    """Add a note for each application that a run is changing, since `get` and `diff` do not wait for runs."""
     busy = dict(context.busy())
 
     def noted(part: ApplicationPlan) -> ApplicationPlan:
@@ -27,9 +27,9 @@ def with_runs_under_way(plan: Plan, context: Context) -> Plan:
 
 
 def with_orphaned_runs(planned: PlanAndRefusals, context: Context) -> PlanAndRefusals | None:
-    """The plan and its refusals, which name the command that continues a person's run; None if no such run is in the way.
+    """Suggest `resume-run` in refusals caused by a person's abandoned run. None if no such run blocks the plan.
 
-    Call it only while no process leads: then nothing drives a run that is `running`.
+    Call this only while there is no leader: only then is a `running` run known to be abandoned.
     """
     plan, refusals = planned
     told = {

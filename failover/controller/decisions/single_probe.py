@@ -1,4 +1,4 @@
-"""Probes everything once for a person's command without a quorum: the result is the evidence that the command cites."""
+"""Runs each probe once for a manual command, without a quorum of vantages. The command cites the results as evidence."""
 
 import asyncio
 from collections.abc import Iterable, Mapping
@@ -35,7 +35,7 @@ def citations(actor: str, asked: Iterable[Asked]) -> tuple[str, ...]:
 
 
 async def probe_and_judge(context: Context, definitions: Iterable[ProbeDefinition]) -> Judgement:
-    """Read all clusters and zones, and probe them at the same time: a silent one then holds up a person once, and not twice."""
+    """Read all clusters and zones while probing, so that an unreachable cluster costs one timeout rather than two."""
     asked, _ = await asyncio.gather(
         probe_once(context.ports, definitions), context.observed.refresh_all(context.policy)
     )
@@ -43,7 +43,7 @@ async def probe_and_judge(context: Context, definitions: Iterable[ProbeDefinitio
 
 
 async def judge_once(context: Context, definitions: Iterable[ProbeDefinition]) -> Judgement:
-    """Probe every cluster once from here, and judge them by that and by the readings of their API servers."""
+    """Probe every cluster once from this machine, and derive verdicts from the probes and the inventories."""
     return await _judged(context, await probe_once(context.ports, definitions))
 
 
@@ -62,7 +62,7 @@ async def _judged(context: Context, asked: tuple[Asked, ...]) -> Judgement:
 
 
 def _silent_on_readiness(policy: Policy, asked: Iterable[Asked]) -> frozenset[ClusterName]:
-    """Clusters whose API server told this machine nothing about its readiness: it answers no strangers, or was not asked."""
+    """Return the clusters whose API server readiness is unknown: it rejects anonymous probes, or was not probed."""
     told = {
         item.subject.cluster
         for item, result in asked
@@ -78,10 +78,10 @@ def single_probe_judgement(
     now: Now,
     readings: Mapping[ClusterName, float],
 ) -> Judgement:
-    """Verdicts from one probe: a quorum of one, without hysteresis. Only for a person's command.
+    """Derive verdicts from one probe, with a quorum of one and no hysteresis. Only for manual commands.
 
-    `known`: saved health; a cluster that flapped stays held down. `readings`: when each cluster was read, of those whose latest
-    reading succeeded.
+    `known`: saved health; a cluster that flapped stays held down. `readings`: the time of each cluster's latest inventory, if
+    that succeeded.
     """
     alone = next(
         (vantage for vantage in policy.fleet.vantages if vantage.controller), policy.fleet.vantages[0]

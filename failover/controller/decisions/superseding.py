@@ -1,5 +1,7 @@
-"""A person's run supersedes runs under way for its applications. They stop at their next safe point, and it goes on from there:
-no application is ever changed by two runs.
+"""Lets a person's run replace runs in progress for the same applications.
+
+The old runs stop at their next safe point and the new run continues from there, so two runs never change one application at
+once.
 """
 
 from collections.abc import AsyncIterator, Callable, Collection, Iterable
@@ -27,14 +29,14 @@ TAKE_OVER_S = 45.0
 
 POLL_S = 0.1
 CLOSING_S = 5.0
-"""How long it then waits for the runs to be closed: what they last asked of clusters is still answered."""
+"""How long the command then waits for the runs to close, while their last requests to clusters complete."""
 
 
 def yields_to(run: Run, wanted: PlanRequest) -> bool:
-    """Whether a person's run may supersede this one.
+    """Whether the person's request may supersede `run`.
 
-    An evacuation does without further words from a planned run, and from one that does nothing because it is halted or waits for
-    approval. A database's switch supersedes such an idle run, and its promotion any. Everything else takes `--override busy`.
+    An evacuation supersedes a planned run, or an idle run (halted or awaiting approval). A database switchover supersedes an
+    idle run; a promotion also supersedes any active run except fencing. Everything else needs `--override busy`.
     """
     if not wanted.by_person:
         return False
@@ -109,9 +111,9 @@ def request_of(plan: Plan) -> PlanRequest:
 async def superseding(
     context: Context, plan: Plan, taken: Collection[Run], actor: str, poke: Callable[[], None]
 ) -> AsyncIterator[None]:
-    """Stop these runs for a person's command. Until it has opened its own, no other run opens for these applications.
+    """Stop these runs, and reserve the applications until the person's command has opened its own run.
 
-    `poke`: starts to drive runs that were halted or waited. Raises Refused if another run is just beginning.
+    `poke`: wakes the runner for halted or waiting runs. Raises Refused if another run is just beginning.
     """
     if not taken:
         yield
