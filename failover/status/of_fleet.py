@@ -1,4 +1,4 @@
-"""Conditions of clusters, vantages and DNS zones, short of an outage."""
+"""Derives the conditions of clusters, vantages and DNS zones, other than outages. A "blind spot" is a monitoring gap."""
 
 from collections.abc import Iterator
 
@@ -20,7 +20,7 @@ VERDICT_CODES = {
 }
 """The code for each verdict that is neither healthy nor an outage."""
 NOT_JUDGED_S = 30.0
-"""A cluster that is UNKNOWN for so long needs a person's eyes."""
+"""A cluster that stays UNKNOWN for this long needs an operator's attention."""
 CATCHING_UP_S = 60.0
 """How long a name server may differ from its zone: a change takes time to reach it, and to be read by us."""
 FIRST_CAUSES = ("start", "leadership")
@@ -123,7 +123,7 @@ def of_unjudged(status: Status) -> Iterator[Condition]:
 
 
 def _starts_for_the_first_time(status: Status) -> bool:
-    """Whether no controller of this fleet has acted before: then nothing can be under way."""
+    """Whether the fleet has never had a leader before, so that no run can be in progress."""
     epoch, warm = status["leader"].get("epoch"), status["warm_up"]
     before = status["leader"].get("journal_head") if epoch is None else epoch > 1
     return warm is not None and warm["cause"] in FIRST_CAUSES and not before
@@ -140,7 +140,7 @@ def _unknown_for_s(status: Status, cluster: ClusterRow) -> float:
 
 
 def of_few_vantages(status: Status) -> Iterator[Condition]:
-    """One warning for all clusters that serve, and on which too few vantages vote for a verdict."""
+    """Yields one warning for all clusters that serve traffic but have too few votes for a verdict."""
     if reached := [item for item in status["clusters"] if item.get("reached")]:
         names = some(item["name"] for item in reached)
         yield Condition.of(
@@ -153,7 +153,7 @@ def of_few_vantages(status: Status) -> Iterator[Condition]:
 
 
 def of_slow_clusters(status: Status) -> Iterator[Condition]:
-    """Clients that others would serve better. Automation moves no clients away from a cluster that serves."""
+    """Reports clusters that serve slowly or with errors while others serve well. Automation does not move their traffic."""
     for cluster, applications, all_there in badly_served(status):
         only = "" if all_there else "".join(f" --application {name}" for name in applications)
         sentence = (
@@ -171,12 +171,12 @@ def _subjects(item: AlertRow) -> str:
 
 
 def _is_blind_spot(item: AlertRow) -> bool:
-    """`loss-unseen` has no remedy where the vantages that are away were lost with their region."""
+    """Whether an alert is a monitoring gap: it has a remedy, or is `loss-unseen`, which has none if the vantages' region is lost."""
     return bool(item.get("remedy")) or item["code"] == "loss-unseen"
 
 
 def of_blind_spots(status: Status) -> Iterator[Condition]:
-    """Alerts with a remedy. The first of each kind names the others, so that all fit a screen."""
+    """Yields the monitoring gaps. The first condition of each code lists the others, so that all fit on one screen."""
     kinds: dict[str, list[AlertRow]] = {}
     for item in status["alerts"]:
         if _is_blind_spot(item) and kind_of(item["code"]).as_alert is not None:
@@ -204,9 +204,9 @@ def of_blind_spots(status: Status) -> Iterator[Condition]:
 
 
 def of_alerts(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
-    """The other alerts, and vantages that are away, without the consequences of an outage.
+    """Yields the remaining alerts and the unavailable vantages, except those that an outage explains.
 
-    None of them claims the headline: the verdict or the blind spot with the same code does that.
+    These conditions never set the headline. The verdict or monitoring gap with the same code does.
     """
     lost = {name for item in found if not item.application for name in item.clusters}
     regions = {item["region"] for item in status["clusters"] if item["name"] in lost}

@@ -1,4 +1,4 @@
-"""Conditions of a store on etcd: its quorum, its members and the controllers."""
+"""Derives the conditions of a state store on etcd: a lost quorum, failing etcd members and unavailable standby controllers."""
 
 from collections.abc import Iterator, Sequence
 
@@ -12,7 +12,7 @@ RUNBOOK = "runbooks/store-without-quorum.md"
 
 
 def copy_trouble(status: Status, now: float) -> str:
-    """Why the copy that this status was read from does not follow etcd, with its age; "" if it does."""
+    """Returns why the store's local copy, the source of this status, is out of sync with etcd, and its age. "" if in sync."""
     copy = status["leader"].get("copy")
     if copy is None or not copy["trouble"]:
         return ""
@@ -51,7 +51,7 @@ def of_store(status: Status, now: float) -> Iterator[Condition]:
 
 
 def _of_member(status: Status, member: EtcdMemberRow, sentence: str) -> Condition:
-    """`failover install` names a member and its controller after their cluster."""
+    """Returns the condition for a failing etcd member. `failover install` names a member and its controller after their cluster."""
     name, rank = member["name"], DEFAULT
     summary = f"etcd's member {name or member['address']} does not serve" if member["trouble"] else sentence
     cluster = next((one for one in status["clusters"] if one["name"] == name), None)
@@ -89,7 +89,7 @@ def member_warnings(members: Sequence[EtcdMemberRow]) -> Iterator[tuple[str, str
 
 
 def layout_warnings(members: Sequence[EtcdMemberRow], regions: Sequence[str]) -> Iterator[str]:
-    """A member is taken to be in the region whose name its own name or address has."""
+    """Warns if losing one etcd member or one region would end the quorum. Infers a member's region from its name or address."""
     voters = max((one["voters"] for one in members), default=0)
     if voters in (1, 2):
         yield f"etcd has {'one member' if voters == 1 else 'two members'}, so the loss of one ends its quorum: run three, in three regions"

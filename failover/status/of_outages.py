@@ -1,4 +1,4 @@
-"""Conditions of outages: the loss itself, what automation leaves to people, and the way back."""
+"""Derives the conditions of outages: the loss itself, the moves that automation leaves to an operator, and pending failbacks."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -21,16 +21,18 @@ from failover.status.returning import SERVING, return_lacks, unfit_places
 from failover.status.times import ago, is_current, seconds_of
 
 OVERRIDES = ("regions-at-once", "capacity-floor")
-"""Rules that bind a person too, and that a person may well override in a disaster."""
+"""Guards that also apply to manual commands, and that an operator may reasonably override in a disaster."""
 EXPECTED = frozenset({"busy", "mode", "no-writer"})
 """Refusals that other conditions explain."""
 OVERDUE_S = 30.0
-"""Vantages that disagree or come and go can put off a confirmation for good."""
+"""A confirmation this late pages, because disagreeing or flapping vantages can delay it indefinitely."""
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
 
 
 def of_losses(status: Status, found: list[OutagePlace], now: float) -> Iterator[Condition]:
-    """A confirmed loss pages for as long as it lasts, whatever was done about it. So does one whose confirmation is overdue."""
+    """Yields a condition per outage. If confirmed or overdue for confirmation, an outage pages until it ends, even after a
+    failover.
+    """
     since = {one["name"]: one["since"] for one in status["clusters"]}
     for outage in found:
         doing = "" if outage.over else what_is_done(status, outage)
@@ -70,7 +72,7 @@ def _subject(outage: OutagePlace) -> str:
 
 
 def _evacuate(outage: OutagePlace) -> str:
-    """A cluster that serves other applications is drained of the one that fails."""
+    """Returns the command that responds to an outage: `evacuate`, or `drain --application` if only one application fails."""
     if outage.application:
         return f"failover drain {outage.domain} --application {outage.application}"
     return f"failover evacuate {outage.domain}"
@@ -119,7 +121,7 @@ def _failure(status: Status, outage: OutagePlace) -> str:
 
 
 def _prepared(status: Status, outage: OutagePlace) -> str:
-    """`; 4 replicas are being prepared elsewhere`, where some are."""
+    """Returns a clause about pre-scaling, such as `; 4 replicas are being prepared elsewhere`, or ""."""
     number = sum(
         row["replicas"]
         for row in status.get("preparations", ())
@@ -205,7 +207,7 @@ def _cordons_in_the_way(status: Status, refusals: list[RefusalRow]) -> list[str]
 
 
 def _reasons(status: Status, refusals: list[RefusalRow]) -> list[str]:
-    """Each once: several applications may be refused in the same words."""
+    """Formats the refusals without duplicates, because several applications may be refused in the same words."""
     found = (
         f"{item['application'] + ': ' if item['application'] else ''}{item['sentence']} (rule `{item['code']}`)"
         for item in refusals
@@ -227,7 +229,7 @@ def of_recommendations(status: Status) -> Iterator[Condition]:
 
 
 def of_moves(status: Status, now: float) -> Iterator[Condition]:
-    """Open moves whose clusters serve: each with the failback that closes it."""
+    """Yields a condition for each domain that awaits failback and whose clusters serve, with the failback command."""
     returning = {
         run["domain"] for run in status["runs"] if run["run_kind"] == "failback" and run["state"] in OPEN
     }
@@ -305,7 +307,7 @@ def of_moves(status: Status, now: float) -> Iterator[Condition]:
 
 
 def _left_by_drain(status: Status, move: MoveRow) -> str:
-    """`, except for blog`, where the DNS names of applications that a drain has left out still give its clusters."""
+    """Returns a clause such as `, except for blog` for applications that a drain left out and that DNS still sends there."""
     staying = [
         one["name"]
         for one in status["applications"]
@@ -324,7 +326,9 @@ def _has_recovered(status: Status, domain: str) -> bool:
 
 
 def _back_again(status: Status) -> Iterator[tuple[str, str]]:
-    """Domains with clusters that are back: without the clients that they had, or with replicas that a run has replaced elsewhere."""
+    """Yields (domain, sentence) for recovered clusters that get no traffic yet, or whose replicas also have replacements
+    elsewhere.
+    """
     rows = [
         (cluster["name"], item) for cluster in status["clusters"] for item in cluster.get("not_returned", ())
     ]

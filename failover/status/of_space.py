@@ -24,7 +24,7 @@ def quota_of(member: EtcdMemberRow) -> Space:
 
 
 def quotas_of(status: Status) -> dict[str, Space]:
-    """Without members that do not tell their quota."""
+    """Returns each etcd member's quota usage, omitting members that report no quota."""
     return {
         one["name"] or one["address"]: quota_of(one)
         for one in status.get("members", ())
@@ -46,7 +46,7 @@ def of_space(status: Status) -> Iterator[Condition]:
 
 
 def _filling(what: str, spaces: Mapping[str, Space], remedy: str) -> tuple[Severity, str, str] | None:
-    """(severity, summary, sentence) of the fullest; None if all have room."""
+    """Returns (severity, summary, sentence) for the fullest volume or quota, or None if all have enough free space."""
     found = sorted(
         (name for name, one in spaces.items() if one.fullness), key=lambda name: -spaces[name].fullness
     )

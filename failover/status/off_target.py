@@ -1,11 +1,11 @@
-"""Finds the clusters in which an application runs other replicas than its target, for every screen that shows replicas."""
+"""Finds the clusters in which an application's replica count differs from its target, for every screen that shows replicas."""
 
 from failover.model.text import some
 from failover.status.document import ApplicationRow, Status
 
 
 def off_target(status: Status, item: ApplicationRow) -> dict[str, int]:
-    """The intended replicas of each cluster that asks for another number. Without a difference there is none, as during a run."""
+    """Returns the target replica count of each cluster that is set to another count. Empty without drift, as during a run."""
     intended = item.get("intended")
     if not intended or all(one["application"] != item["name"] for one in status.get("differences", ())):
         return {}
@@ -18,7 +18,7 @@ def off_target(status: Status, item: ApplicationRow) -> dict[str, int]:
 
 
 def intended_beside_ready(status: Status, item: ApplicationRow) -> str:
-    """`south-1 8 (4 intended)`; "" if every cluster is at its target."""
+    """Formats ready and target replicas, such as `south-1 8 (4 intended)`, or "" if every cluster is at its target."""
     found, ready = off_target(status, item), {one["cluster"]: one["ready"] for one in item["clusters"]}
     return (
         some([f"{name} {ready[name]} ({count} intended)" for name, count in found.items()], 3)

@@ -1,4 +1,7 @@
-"""Chooses what `failover status` and the live page put before a person: each task and each command once, and only what would pass now."""
+"""Chooses the tasks and suggested commands ("offers") that `failover status` and the live page show, without duplicates.
+
+A command that cannot run yet is shown with what it waits for, or with the role that it needs.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -24,7 +27,7 @@ OF_THE_FLEET = {
         ("store detach", "store attach", "dns release", "dns prepare", "policy push"), Role.ADMIN
     ),
 }
-"""A user who is limited to some applications may give none of these."""
+"""Fleet-wide commands with their lowest role. A user who is limited to some applications may not run them."""
 ROLES = {
     **dict.fromkeys(MOVES | OF_RUNS | OF_WRITERS, Role.RESPONDER),
     "database rejoin": Role.ADMIN,
@@ -49,7 +52,7 @@ GROUPS = ("database", "dns", "notify", "store", "policy")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Task:
-    """`commands`: they pass now, in this order. `later`: a sentence for each that does not, which says from when or for whom."""
+    """A task for the operator. `commands` can run now, in this order. `later` says when, or by whom, each other command can run."""
 
     condition: Condition
     commands: tuple[str, ...] = ()
@@ -58,7 +61,7 @@ class Task:
 
 @dataclass(frozen=True, slots=True)
 class Offer:
-    """`unless`: what the command waits for, such as `from 12:00:30 UTC`; "" if the guards would let it pass now."""
+    """A suggested command. `unless` is what it waits for, such as `from 12:00:30 UTC`, or "" if the guards allow it now."""
 
     command: str
     unless: str
@@ -69,13 +72,16 @@ class Offer:
 
 
 def offers_for(status: Status, commands: Iterable[str], now: float, user: User | None = None) -> list[Offer]:
-    """Each command once, after the commands that it needs."""
+    """Returns an offer for each distinct command, preceded by its prerequisite commands."""
     found = dict(pair for command in commands for pair in _offers(status, command, now, user))
     return [Offer(command, unless) for command, unless in found.items()]
 
 
 def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: User | None) -> list[Task]:
-    """Pages first. Tasks with the same commands follow each other, and the last has them. `user`: None where no role applies."""
+    """Returns the tasks, pages first. `user` is None if no role applies.
+
+    Tasks with the same commands are grouped, and only the last in a group lists the commands.
+    """
     groups: dict[object, list[Condition]] = {}
     tasks = (one for one in untold(status, conditions) if one.shown is Shown.TASK)
     for one in sorted(tasks, key=lambda one: SEVERITIES.index(one.severity)):
@@ -96,7 +102,7 @@ def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: 
 
 
 def untold(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
-    """The conditions without those whose whole sentence stands in the headline, or in an earlier one."""
+    """Drops conditions whose whole sentence already appears in the headline or in an earlier condition."""
     headline, found = headline_of(status, conditions)[1].lower(), dict[object, Condition]()
     for one in conditions:
         words = one.sentence.lower().rstrip(".")
@@ -108,7 +114,7 @@ def untold(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
 
 
 def _offers(status: Status, command: str, now: float, user: User | None) -> list[tuple[str, str]]:
-    """The command after those that it needs, each with what it waits for; "" if it passes."""
+    """Returns (command, what it waits for) for a command's prerequisites and then the command itself. "" means no wait."""
     program, *words = command.split()
     count = 2 if words and words[0] in GROUPS else 1
     verb, rest = " ".join(words[:count]), words[count:]
@@ -125,7 +131,7 @@ def _offers(status: Status, command: str, now: float, user: User | None) -> list
 
 
 def _applications(status: Status, verb: str, rest: Sequence[str]) -> set[str]:
-    """Those that a command names, or whose run or open move it names. Empty where that is not known."""
+    """Returns the applications that a command names, directly or through a run, database or failback. Empty if unknown."""
     if verb in OF_RUNS:
         return {name for run in status["runs"] if run["id"] in rest for name in run["applications"]}
     if verb.startswith("database"):

@@ -15,11 +15,11 @@ OPEN = ("awaiting-approval", "running", "halted")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutagePlace:
-    """One place that does not serve clients.
+    """A region, cluster, or application in a cluster that does not serve clients.
 
-    `domain`: as commands take it, e.g. `region/north`. `name`: as a sentence has it, e.g. `region north`.
-    `run`: the latest run that moves its applications away. `over`: every application has been moved away. `published`: the
-    applications whose DNS names still give an address of it.
+    `domain`: for commands, e.g. `region/north`. `name`: for sentences, e.g. `region north`. `run`: the latest run that moves
+    its applications away. `over`: all applications have been moved. `published`: the applications whose DNS names still point
+    there.
     """
 
     domain: str
@@ -49,9 +49,9 @@ def domains_of(cluster: ClusterRow) -> list[str]:
 
 
 def failed_before_takeover(status: Status, cluster: ClusterRow) -> bool:
-    """Whether a cluster with clients has never answered this controller, which has followed another one.
+    """Whether this controller took over from another leader, and a cluster that is in DNS has never answered it.
 
-    Controllers that die one after the other would each begin to wait anew, so such a failure pages without a wait.
+    Such a failure pages immediately. Otherwise, leaders that die in succession would each restart the wait.
     """
     places = (place for one in status["applications"] for place in one["clusters"])
     return (
@@ -67,7 +67,7 @@ def reachable(cluster: ClusterRow) -> bool:
 
 
 def verdict_shown(cluster: ClusterRow) -> str:
-    """Its verdict; SERVING where the vantages are too few for one, and those that report reach it."""
+    """Returns the verdict to display: SERVING if too few vantages vote for a verdict, but all that report reach the cluster."""
     return "SERVING" if cluster.get("reached") else cluster["verdict"]
 
 
@@ -79,7 +79,7 @@ def how_it_ended(outage: OutagePlace, now: float) -> str:
 
 
 def outages(status: Status) -> list[OutagePlace]:
-    """Every outage in the status: one for a whole region, else one a cluster, then those of single applications."""
+    """Returns all outages: one per fully lost region, one per other lost cluster, then those of single applications."""
     lost = [item for item in status["clusters"] if item["verdict"] in NOT_SERVING]
     found = []
     for region in dict.fromkeys(item["region"] for item in lost):
@@ -144,7 +144,10 @@ def _of_applications(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
 
 
 def _is_unused(status: Status, application: ApplicationRow, place: PlaceRow, run: RunRow | None) -> bool:
-    """For example a standby cluster in which somebody has started only one of the application's workloads."""
+    """Whether DNS sends no clients to this cluster, for a reason other than this failure.
+
+    An example is a standby cluster in which somebody has started only one of the application's workloads.
+    """
     steering = run is not None and run["run_kind"] == "steering" and run["state"] in OPEN
     return (
         place.get("published") is False
@@ -196,7 +199,7 @@ def refusals_of(status: Status, outage: OutagePlace) -> list[RefusalRow]:
 
 
 def names_wait(status: Status, outage: OutagePlace) -> bool:
-    """Whether nothing but an unreadable zone keeps its address in the DNS names."""
+    """Whether an unreadable DNS zone is the only reason that DNS still points to the failed place."""
     codes = {item["code"] for item in refusals_of(status, outage)}
     return bool(outage.published) and codes == {"zone-unreadable"}
 
@@ -220,5 +223,5 @@ def _moved(run: RunRow | None, application: ApplicationRow) -> bool:
 
 
 def _foremost(runs: Sequence[RunRow]) -> RunRow | None:
-    """The run to speak of: an open one before one that has ended, then the latest."""
+    """Picks the run to report: an unfinished run if there is one, and otherwise the latest."""
     return max(runs, key=lambda run: (run["state"] in OPEN, run["opened_at"]), default=None)

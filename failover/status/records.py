@@ -4,7 +4,7 @@ from failover.status.document import RecordRow
 
 
 def answers_of(record: RecordRow) -> list[str]:
-    """Each value; where clients are divided by weights or members, with its share: `north-1 70 %`, `west-1 standby`."""
+    """Returns a record's values, with each traffic share if weights or routing records apply: `north-1 70 %`, `west-1 standby`."""
     shares = record.get("shares")
     if not shares:
         return record["values"]

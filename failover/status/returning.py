@@ -15,7 +15,7 @@ NAMED = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unfit:
-    """A moved application that may not get its clients back in a cluster. `fails`: False while its probe has no verdict."""
+    """An application that cannot fail back to a cluster yet. `fails` is False while its probe has no verdict."""
 
     application: str
     cluster: str

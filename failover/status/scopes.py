@@ -8,7 +8,7 @@ from failover.status.document import Status
 from failover.status.outages import domains_of
 
 OF_APPLICATIONS = frozenset({"clients-fail", "not-ready", "uneven", "cannot-start", "unclear-replicas"})
-"""Their subject begins with an application."""
+"""Codes whose subject starts with an application name."""
 OF_NO_PLACE = (
     "vantage",
     "self-suspect",
@@ -20,13 +20,13 @@ OF_NO_PLACE = (
     "drill-unplayed",
     "controller-",
 )
-"""Codes that begin so have a subject that may be named like a cluster, and is none."""
+"""Prefixes of codes whose subject is not a cluster, even if it has a cluster's name."""
 OF_ZONES = ("zone", "key-unreadable", "name-server", "dns.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scope:
-    """Empty for a condition of the whole fleet."""
+    """The clusters, regions and applications that a condition concerns. Empty for a fleet-wide condition."""
 
     clusters: tuple[str, ...] = ()
     regions: tuple[str, ...] = ()

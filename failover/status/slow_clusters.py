@@ -12,7 +12,9 @@ SETTLING_S = 120.0
 
 
 class BadlyServed(NamedTuple):
-    """`applications`: served badly in `cluster` and well elsewhere; `all_there`: these are all that clients reach there."""
+    """A cluster that serves `applications` badly while others serve them well. `all_there`: it gets no other application's
+    traffic.
+    """
 
     cluster: str
     applications: tuple[str, ...]
@@ -20,8 +22,9 @@ class BadlyServed(NamedTuple):
 
 
 def badly_served(status: Status) -> Iterator[BadlyServed]:
-    """One row for each cluster from which clients could be moved. Left out is what a run is moving or has just brought back, and
-    what a recommendation names.
+    """Yields each badly serving cluster whose traffic could move elsewhere.
+
+    Skips clusters with an unfinished run, a recent failback or a recommended move.
     """
     moving = {run["domain"] for run in status["runs"] if run["state"] in OPEN}
     moving |= {item["domain"] for item in status["recommendations"]}
