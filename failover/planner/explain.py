@@ -90,7 +90,7 @@ def _deployed(plan: Plan) -> tuple[str, ...]:
 
 
 def _removed(plan: Plan) -> tuple[str, ...]:
-    """Objects that are deleted, and those that failover lets go of."""
+    """Return sentences that count the objects that are deleted, and those that failover stops managing."""
     steps = [step for step in plan.steps if isinstance(step, ObjectStep)]
     words = {ObjectAction.DELETE: "deleted", ObjectAction.RELEASE: "let go"}
     found = [
@@ -129,7 +129,7 @@ def _last_serving(plan: Plan, policy: Policy) -> list[str]:
 
 
 def totals(kind: RunKind, parts: Sequence[ApplicationPlan]) -> str:
-    """The reason of a plan that sums up its applications."""
+    """Return a sentence with the plan's totals of replicas, record sets and applications."""
     parts = [part for part in parts if part.database is None]
     acting = [part for part in parts if part.left_out is None]
     lost, replaced = sum(part.lost for part in acting), sum(part.replaced for part in acting)

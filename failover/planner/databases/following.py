@@ -18,7 +18,9 @@ def following_steps(
     parts: Mapping[ApplicationName, ApplicationSteps],
     needs: tuple[StepId, ...],
 ) -> list[Step]:
-    """`needs`: met once new connections reach the new writer."""
+    """Return the restarts and probe waits of the database's applications. `needs`: the steps after which new connections reach the
+    new writer.
+    """
     found, steps = decision.situation, list[Step]()
     record, moves = found.state.record, decision.target != found.state.writer
     number = record.promotions + moves
@@ -58,7 +60,7 @@ def following_steps(
 def _serving(
     fleet: FleetView, decision: Decision, application: Application, part: ApplicationSteps | None
 ) -> list[ClusterName]:
-    """The clusters that run it for clients after the plan, and that can be asked."""
+    """Return the clusters that serve the application after the plan and whose API server is up."""
     region_of, beside = fleet.policy.fleet.region_of, application.beside == decision.situation.database.name
     leaving = (
         fleet.sources if not fleet.request.run_kind.about_applications and part and not fleet.returns else ()
@@ -89,7 +91,11 @@ def _restarts(
     *,
     moves: bool,
 ) -> Iterator[RestartStep]:
-    """Without a move, only the restarts that the last one has left undone. Another database's mark may be the later one."""
+    """Yield the application's restarts in one cluster.
+
+    If the writer does not move, yield only those left over from the last move. Workloads with another database's mark are then
+    skipped, because that restart may be newer.
+    """
     database = decision.situation.database.name
     for ref in application.workloads_at(cluster) if mark else ():
         state = fleet.state(cluster, ref)

@@ -1,4 +1,6 @@
-"""After the loss of a writer's cluster, the applications beside it leave the whole region. Others leave only the lost clusters."""
+"""Moves `beside` applications out of the whole region when their writer's cluster is lost. Other applications leave only the lost
+clusters.
+"""
 
 from collections.abc import Callable, Collection
 from dataclasses import replace
@@ -32,7 +34,7 @@ def plan_with_followers(
 
 
 def _left_behind(decision: Decision, sources: Collection[ClusterName]) -> frozenset[ClusterName]:
-    """The clusters of the applications that are not lost, in the region that the writer leaves."""
+    """Return the surviving clusters of `beside` applications in the region that the writer leaves."""
     found, target = decision.situation, decision.target
     if target is None or not (decision.way is not None or decision.prepares):
         return frozenset()

@@ -1,4 +1,4 @@
-"""Adds the part of each database to a plan, and ties the steps of the applications beside it to its writer."""
+"""Adds each database's steps to a plan, and makes the steps of its `beside` applications wait for the new writer."""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -32,7 +32,7 @@ Parts = dict[ApplicationName, ApplicationSteps]
 
 
 def with_databases(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> list[ApplicationSteps]:
-    """A preparation only adds replicas, so it has no part of a database."""
+    """Return the planned parts plus those of the databases. Pre-scaling only adds replicas, so it gets no database parts."""
     if not fleet.decisions or fleet.request.run_kind is RunKind.PREPARATION:
         return list(planned)
     parts = {one.plan.application: one for one in planned}
@@ -92,7 +92,9 @@ def _own_part(decision: Decision) -> ApplicationPlan:
 
 
 def _held(fleet: FleetView, decision: Decision, refusal: Refusal, parts: Parts) -> Parts:
-    """The applications beside it keep their names. Where the writer is to follow, they get their replicas already."""
+    """Return the parts for a writer that cannot move yet. Its `beside` applications keep their DNS records, but are pre-scaled if
+    a move is expected.
+    """
     found: Parts = {}
     for application in (one for one in decision.situation.beside if one.name in parts):
         part = parts[application.name]
@@ -200,7 +202,7 @@ def _stays_behind(fleet: FleetView, decision: Decision, part: ApplicationSteps) 
 
 
 def _readiness(fleet: FleetView, part: ApplicationSteps) -> tuple[StepId, ...]:
-    """The steps after which writes may pause: its replicas are ready, or with `traffic: first` asked for."""
+    """Return the steps after which writes may pause: the application's replicas are ready or, with `traffic: first`, requested."""
     if fleet.policy.application(part.plan.application).traffic is TrafficOrder.FIRST:
         return ids(_additions(fleet, part))
     later = {one.id for one in part.steps if isinstance(one, ChangeRecordsStep) or one.phase is Phase.RELEASE}
@@ -211,7 +213,7 @@ def _readiness(fleet: FleetView, part: ApplicationSteps) -> tuple[StepId, ...]:
 def _tied(
     part: ApplicationSteps, decision: Decision, steady: Collection[StepId], following: Sequence[Step]
 ) -> ApplicationSteps:
-    """Its clients move once the writer is steady, and its old replicas go once it works there."""
+    """Make an application's DNS changes wait until the new writer is steady, and its scale-downs until it works with that writer."""
     served = ids(
         one for one in following if isinstance(one, WaitServedStep) and one.served == part.plan.application
     )

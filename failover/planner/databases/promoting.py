@@ -1,4 +1,4 @@
-"""Decides about a promotion that may lose writes: by the policy's `promote` after a loss, or by a person's word."""
+"""Decides whether to promote a standby database when writes may be lost, by the policy's `promote` or on a person's command."""
 
 from collections.abc import Collection
 
@@ -17,7 +17,7 @@ SILENT_S = 10.0
 
 
 def after_loss(found: Situation, sources: Collection[ClusterName]) -> Decision:
-    """The writer is among the lost clusters, and does not answer."""
+    """Decide whether automation promotes a standby database, given that the writer is in a lost cluster and does not answer."""
     writer, target = found.state.writer, found.best_copy(sources)
     assert writer is not None
     if target is None:
@@ -40,7 +40,7 @@ def after_loss(found: Situation, sources: Collection[ClusterName]) -> Decision:
 
 
 def command_for_writer(found: Situation, copy: ClusterName) -> str:
-    """The one command that gives a database without a writer one again."""
+    """Return the command that restores a writer: a lossless switchover if possible, otherwise the promotion of `copy`."""
     if (lossless := lossless_target(found)) is not None:
         return found.switch_command(lossless)
     return found.promote_command(copy) + " --override copy-behind" * bool(too_far_behind(found, copy))
@@ -109,7 +109,7 @@ def _why_not_unfenced(found: Situation, writer: ClusterName, target: ClusterName
 
 
 def receives(found: Situation, cluster: ClusterName) -> bool:
-    """Whether a copy shows that its writer may live."""
+    """Whether a standby database is streaming or may have received data lately, so that its writer may be alive."""
     member = found.member(cluster)
     return member.look.streaming or member.grew_mono is None or found.now.mono - member.grew_mono < RECEIVES_S
 
@@ -179,7 +179,9 @@ def _writer_answers(found: Situation) -> Refusal | None:
 
 
 def _may_write(found: Situation, target: ClusterName) -> Refusal | None:
-    """With an archive, nothing but the writer's own cluster can show that it has stopped."""
+    """Refuse to promote an archive-fed standby database while the writer may still run. Only the writer's own cluster can show
+    that it stopped.
+    """
     writer = found.state.writer
     if writer in (None, target) or not found.member(target).look.from_archive or found.writes(target):
         return None

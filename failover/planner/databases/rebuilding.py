@@ -1,6 +1,6 @@
-"""Decides whether an old writer has to be cloned anew by a person, and writes the commands for its own topology.
+"""Decides whether a person must rebuild an old writer from a fresh clone, and generates the commands for that database's setup.
 
-A line that begins with `$ ` is a command for a shell. In each procedure the member is a copy before it can start.
+A line that begins with `$ ` is a shell command. Each procedure makes the member a standby database before it can start.
 """
 
 import json
@@ -22,7 +22,7 @@ Step = tuple[str, ...]
 
 
 def why_by_hand(found: Situation, cluster: ClusterName) -> str:
-    """Why the driver cannot make this old writer a copy, as a sentence without its full stop; "" if it can."""
+    """Return why the driver cannot make this old writer a standby database, without a full stop; "" if it can."""
     driver, writer = found.database.driver, found.state.writer
     if driver is not Driver.PATRONI:
         return "" if found.manual else f"The driver {driver} cannot discard that"
@@ -69,7 +69,9 @@ def _of_aurora(found: Situation, deposed: Deposed, writer: ClusterName) -> Itera
 
 
 def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
-    """The clone keeps the system identifier, so Patroni's own store needs no other change, whichever it is."""
+    """Yield the steps for Patroni on machines. The clone keeps the system identifier, so Patroni's own store needs no other
+    change.
+    """
     source, old = found.database.member(writer), f"old-{found.now.wall:%Y%m%d%H%M%S}"
     host = source.host.rstrip(".")
     settings = ("--set", f"standby_cluster.host={host}", "--set", f"standby_cluster.port={source.port}")
@@ -95,7 +97,9 @@ def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Ite
 
 
 def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
-    """Without the key `initialize` and with empty volumes, Patroni clones the source that its dynamic configuration names."""
+    """Yield the steps for Patroni in a StatefulSet. With no `initialize` key and empty volumes, Patroni clones the source in its
+    dynamic configuration.
+    """
     cluster, source = deposed.cluster, found.database.member(writer)
     name, replicas = found.database.member(cluster).stateful_set, found.member(cluster).look.instances
     own, state = (shlex.quote(f"{name}-{deposed.at:%Y%m%d%H%M%S}-{part}.json") for part in ("set", "state"))
@@ -157,9 +161,10 @@ def _standby_filter(host: str, port: int) -> str:
 
 
 def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
-    """The new Cluster is a copy from its creation on. The old archive stays: it may hold the lost writes.
+    """Yield the steps for CloudNativePG. The new Cluster is created as a standby. The old archive stays, because it may hold the
+    lost writes.
 
-    Each printing has a `serverName` of its own, and reads the earlier manifest if the Cluster is deleted already.
+    Each printout uses a new `serverName`. Its commands read the saved manifest if the Cluster is already deleted.
     """
     cluster, look = deposed.cluster, found.member(deposed.cluster).look
     name = found.database.member(cluster).name

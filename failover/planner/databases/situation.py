@@ -1,4 +1,7 @@
-"""One database as a plan finds it, and the result of deciding about its writer."""
+"""The input and the result of planning for one database: its current `Situation`, and the `Decision` about its writer.
+
+In the code, a "copy" is a standby database, and a "deposed" member is an old primary that was replaced without being demoted.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -61,13 +64,17 @@ class Situation:
         return cluster not in self.assumed_down and self.member(cluster).is_now(role, self.now)
 
     def writes(self, cluster: ClusterName | None) -> bool:
-        """Nothing answers for the driver `manual`: its writer counts as writing while its cluster serves."""
+        """Whether this member answers as the writer. The `manual` driver reads nothing, so its writer counts unless its cluster is
+        lost.
+        """
         if cluster is None or self.manual:
             return cluster is not None and cluster == self.state.writer and not self.is_lost(cluster)
         return self.answers_as(cluster, MemberRole.WRITER)
 
     def copies(self, besides: Iterable[ClusterName] = ()) -> list[ClusterName]:
-        """The members that could take over, in order of preference. A deposed one has a history of its own."""
+        """Return the standby databases that could take over, in order of preference. Deposed writers are excluded, because their
+        history has diverged.
+        """
         barred = {*besides, self.state.writer, *(one.cluster for one in self.state.record.deposed)}
         return [
             name
@@ -78,7 +85,7 @@ class Situation:
         ]
 
     def best_copy(self, besides: Iterable[ClusterName] = ()) -> ClusterName | None:
-        """The most advanced one. A position counts only where a time shows that the copy has followed."""
+        """Return the most up-to-date standby database. Its log position counts only if it also has a known recovery point."""
 
         def rank(name: ClusterName) -> tuple[float, int]:
             safe = self.safe_until(name)
@@ -90,7 +97,7 @@ class Situation:
         return self.state.safe_until(cluster, self.now)
 
     def usual_lag_s(self, cluster: ClusterName) -> float:
-        """The lag beyond which this copy counts as behind. An automatic promotion goes by `maxLag` alone."""
+        """Return the lag beyond which this standby database counts as behind. An automatic promotion uses `maxLag` alone."""
         return self.database.max_lag_s + (
             0.0 if self.database.sets_max_lag else self.state.archive_wait_s(cluster)
         )
@@ -111,7 +118,7 @@ class Situation:
         return min(0.0 if began is None else now.mono - began, promoted_s)
 
     def may_be_lost(self, cluster: ClusterName) -> str:
-        """What a promotion of this copy costs, as a clause."""
+        """Return a clause that says which writes may be lost if this standby database is promoted."""
         if (safe := self.safe_until(cluster)) is None:
             return "it is unknown which writes may be lost"
         estimated = " (an estimate)" if self.member(cluster).safe is None else ""
@@ -180,5 +187,5 @@ def stays(situation: Situation, refusal: Refusal | None = None, command: str = "
 
 
 def clock_text(at: datetime, now: Now) -> str:
-    """Rounded down, and with its date unless that is today's."""
+    """Format a time in UTC, rounded down to seconds, with the date unless that is today."""
     return f"{at:%H:%M:%S} UTC" if at.date() == now.wall.date() else f"{at:%Y-%m-%d %H:%M:%S} UTC"

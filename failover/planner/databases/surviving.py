@@ -15,7 +15,9 @@ from failover.planner.fleet_view import FleetView
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LostWriter:
-    """`copy`: the member that would take over; None if none could. `automatic`: without a person. `safe_until`: of that copy."""
+    """The effect of losing one writer. `copy`: the standby database that would take over, if any. `safe_until`: its recovery
+    point. `automatic`: no person is needed.
+    """
 
     database: DatabaseName
     writer: ClusterName

@@ -1,4 +1,4 @@
-"""Decides about a planned move of a writer. It loses nothing, or it is refused."""
+"""Decides whether a database switchover can go ahead. A switchover that could lose writes is refused."""
 
 from collections.abc import Collection, Sequence
 
@@ -11,7 +11,7 @@ from failover.planner.databases.situation import NO_WRITER, Decision, Situation,
 
 
 def planned_move(found: Situation, candidates: Sequence[ClusterName], overrides: Collection[str]) -> Decision:
-    """To the first candidate that can take it. Otherwise the refusal is that of the first."""
+    """Choose the first candidate that can become the writer. If none can, the decision has the first candidate's refusal."""
     if not candidates:
         sentence = f"{found.name} has no member at a cluster that could take its writer"
         return stays(found, found.refuse("no-copy", sentence))
@@ -46,7 +46,10 @@ def _to(found: Situation, target: ClusterName, overrides: Collection[str]) -> De
 
 
 def is_aurora_in_a_lost_region(found: Situation) -> bool:
-    """A switchover may hang there, and would keep a failover out. RDS can call a cluster available in a partial outage."""
+    """Whether an Aurora writer is in a region whose clusters are all lost.
+
+    A switchover may hang there and block a failover. RDS can report a cluster as available during a partial outage.
+    """
     region_of, writer = found.policy.fleet.region_of, found.state.writer
     if found.database.driver is not Driver.AURORA_GLOBAL or writer is None:
         return False
@@ -91,7 +94,9 @@ def _not_following(found: Situation, target: ClusterName) -> Refusal | None:
 
 
 def awaits_first_segment(found: Situation, copy: ClusterName) -> bool:
-    """Whether it is too early to tell that an archive feeds this copy: we, or the writer, have only just begun."""
+    """Whether it is too early to expect an archived WAL segment at this standby database, because the controller or the writer has
+    just started.
+    """
     wait_s = found.state.archive_wait_s(copy)
     return (
         bool(wait_s)
@@ -113,7 +118,7 @@ def too_far_behind(found: Situation, target: ClusterName) -> Refusal | None:
 
 
 def _without_writer(found: Situation, target: ClusterName) -> Decision:
-    """A move that has stopped halfway goes on, or goes back."""
+    """Decide how to finish or revert a switchover that stopped halfway and left no writer."""
     way = _lossless_way(found, target)
     if way is None:
         writer = found.state.writer
@@ -162,9 +167,9 @@ def _lossless_way(found: Situation, target: ClusterName) -> Way | None:
 
 
 def lossless_target(found: Situation) -> ClusterName | None:
-    """The member that gives a database without a writer one again, and loses nothing by that.
+    """For a database without a writer, return a member that can become the writer without loss, or None.
 
-    A copy that has the last position comes first, then the writer that was stopped.
+    A standby database that has the last position comes first, then the writer that was stopped.
     """
     record, writer = found.state.record, found.state.writer
     last = record.handover.position if record.handover is not None else None

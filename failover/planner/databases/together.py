@@ -11,7 +11,10 @@ from failover.model.steps import Step
 
 
 def left_out_together(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPlan, ...]:
-    """A planned move takes all along, or nobody. A database without a writer waits for no application."""
+    """Return the parts with refusals propagated between each database and its `beside` applications.
+
+    A switchover moves all of them or none. A database without a writer waits for no application.
+    """
     found = {part.application: part for part in parts}
     for own in parts:
         if (move := own.database) is None or move.way is None:
@@ -31,7 +34,7 @@ def _because(part: ApplicationPlan, cause: ApplicationPlan, refusal: Refusal) ->
 
 
 def with_known_needs(steps: Iterable[Step], known: Collection[StepId]) -> tuple[Step, ...]:
-    """The steps, without their needs of parts that are left out."""
+    """Return the steps without their dependencies on steps that were left out of the plan."""
     return tuple(
         step
         if all(one in known for one in step.needs)
@@ -41,7 +44,7 @@ def with_known_needs(steps: Iterable[Step], known: Collection[StepId]) -> tuple[
 
 
 def in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
-    """Each step after those that it needs, and otherwise as they are."""
+    """Sort the steps so that each follows its dependencies, and otherwise keep their order."""
     by_id, found = {step.id: step for step in steps}, dict[StepId, Step]()
 
     def add(step: Step) -> None:

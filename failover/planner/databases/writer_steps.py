@@ -1,4 +1,4 @@
-"""Builds the steps that change a database's roles and its name."""
+"""Builds the plan steps that change the roles of a database's members and point its DNS name at the new writer."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -25,7 +25,7 @@ DEADLINES_S = {
 }
 """A smart shutdown of CloudNativePG waits 180 s for open connections. Aurora's failover takes minutes."""
 FORESEEN_S = 5.0
-"""For a wait whose failure the plan has announced."""
+"""The short deadline of a wait that the plan already expects to fail."""
 DEMOTED_FOLLOWS_S = 120.0
 """A demoted writer has nothing to rewind, so it gets less time than one that rejoins."""
 
@@ -93,7 +93,7 @@ class Chain:
 
 
 def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
-    """The chain's `needs` are then met once the new writer is steady."""
+    """Return the steps that make the target the writer. The returned chain's `needs` are met once the new writer is steady."""
     found, target, way = decision.situation, decision.target, decision.way
     assert target is not None
     assert way is not None
@@ -131,7 +131,7 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
 
 
 def _copies_to_redirect(decision: Decision) -> Iterator[tuple[ClusterName, ClusterName]]:
-    """The other copies that get the new writer as their source, each with its present source."""
+    """Yield the other standby databases that must replicate from the new writer, each with its current source."""
     found, target = decision.situation, decision.target
     for name in found.database.clusters if found.database.driver.demotes_first else ():
         source = found.member(name).look.source
@@ -142,7 +142,7 @@ def _copies_to_redirect(decision: Decision) -> Iterator[tuple[ClusterName, Clust
 
 
 def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
-    """The other copies get the new writer as their source."""
+    """Return the steps that point the other standby databases at the new writer."""
     database, target, steps = decision.situation.database, decision.target, list[Step]()
     for name, _ in _copies_to_redirect(decision):
         chain = Chain(database, part_name(database.name), needs)
@@ -152,9 +152,10 @@ def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
 
 
 def follow_notes(decision: Decision) -> Iterator[str]:
-    """Announces what a copy may lose if its source is an old writer that nothing has stopped (I52).
+    """Yield warnings about writes that a standby database may lose if its source is an unfenced old writer (I52).
 
-    No database makes a change of source depend on the copy's position, so a write can arrive between our last look and the change.
+    No database makes a change of source conditional on the standby's position, so a write can arrive between the last check and
+    the change.
     """
     found = decision.situation
     for name, source in _copies_to_redirect(decision):
@@ -167,7 +168,9 @@ def follow_notes(decision: Decision) -> Iterator[str]:
 
 
 def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
-    """A planned move is done once the old writer follows the new one: until then the database may have no copy."""
+    """Return a switchover's final wait, until the old writer replicates from the new one. Before that, the database may have no
+    standby.
+    """
     found, former = decision.situation, decision.situation.state.writer
     database, chain = found.database, Chain(found.database, part_name(found.database.name), needs)
     if decision.way is Way.PLANNED and database.driver.demotes_first and former is not None:
@@ -183,7 +186,10 @@ def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step,
 
 
 def commit_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
-    """`done` means that commits return. Nothing waits for this step: once the cause is mended, clients should be in place."""
+    """Return the wait for synchronous commits to succeed, which a run needs to end `done`.
+
+    No step depends on this wait, so that clients are already in place when the cause is fixed.
+    """
     found, target = decision.situation, decision.target
     chain = Chain(found.database, part_name(found.database.name), needs)
     if target is not None and needs and (look := found.member(target).look).synchronous:
@@ -197,7 +203,10 @@ def commit_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, .
 
 
 def name_change(found: Situation, snapshot: Snapshot, writer: ClusterName) -> RecordChange | Refusal | None:
-    """None if the database has no name, or it leads to this member. Only a CNAME to a member's host is ours to change."""
+    """Return the change that points the database's DNS name at `writer`; None if there is no name or it is already right.
+
+    Return a refusal if the zone is unreadable, or if the existing CNAME does not point to a member's host.
+    """
     database, dns = found.database, found.database.dns
     if dns is None:
         return None

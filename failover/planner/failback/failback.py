@@ -1,5 +1,7 @@
-"""Plans a failback or a `sync` of one application: clusters get the intended version and grow, clients come in stages, then
-substitutes shrink. A `sync` is a failback without sources: it closes no move.
+"""Plans a failback or a `sync` of one application.
+
+Clusters first get the desired version and scale up. Traffic then moves in stages, and replacement replicas are removed last. A
+`sync` is a failback without returning clusters (`sources`), so evacuated domains stay evacuated.
 """
 
 from collections.abc import Collection, Iterator
@@ -37,7 +39,7 @@ from failover.planner.target.writers import runs_elsewhere, writer_homes
 from failover.planner.together.groups import published_in
 
 OVERLOAD_MAX = Fraction(5, 100)
-"""A cluster that the policy no longer lists stays in the names if this share of the clients would find too few replicas."""
+"""A cluster that the policy no longer lists stays in DNS if this share of the clients would otherwise find too few replicas."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,7 +123,7 @@ def plan_failback(
 
 
 def _too_small(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
-    """Refuses a home that has all its resting replicas, and too few for the clients of other lost clusters."""
+    """Refuse a failback to a cluster whose full baseline replicas cannot also carry the clients of other lost clusters."""
     if not fleet.sources or not any(one.others_away for one in targets.values()):
         return None
     outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=fleet.sources)
@@ -141,7 +143,7 @@ def _changes(fleet: FleetView, targets: Targets) -> Iterator[TargetChange]:
 
 
 def _to_sync(fleet: FleetView, application: Application) -> list[ClusterName]:
-    """The clusters whose version `sync` may change. Only a deploy decides about one that is unproven."""
+    """Return the clusters whose version `sync` may change. Only a deploy may change a version whose rollout has not succeeded."""
     return [
         name
         for name in placed_in(application)
@@ -164,7 +166,9 @@ def _with_clients(
     renewal: Renewal,
     making_room: Collection[ClusterName],
 ) -> tuple[Targets, Ramp]:
-    """The names follow the targets. Substitutes then go only as far as the names do let clients reach the other replicas."""
+    """Plan the DNS changes for the targets. Replacement replicas are then removed only as far as DNS sends clients to the other
+    replicas.
+    """
     reached = reached_by(
         fleet, application, duties_after(fleet, application, growth.targets, renewal.clusters)
     )
@@ -181,7 +185,7 @@ def _with_clients(
 
 
 def _below_floor(fleet: FleetView, application: Application, targets: Targets, ramp: Ramp) -> Refusal | None:
-    """Refuses to take a cluster that serves out of the names while the others cannot carry its clients."""
+    """Refuse to remove a serving cluster from DNS while the other clusters cannot carry its clients."""
     leaving = published_in(fleet, application) - published_in(fleet, application, ramp.net)
     serving = sorted(
         name
@@ -203,7 +207,7 @@ def _below_floor(fleet: FleetView, application: Application, targets: Targets, r
 def _not_carried(
     fleet: FleetView, application: Application, target: Target, ramp: Ramp, leaving: Collection[ClusterName]
 ) -> str:
-    """Why the other clusters cannot carry the clients of those that leave the names; "" if they can."""
+    """Return why the other clusters cannot carry the clients of the clusters `leaving` DNS; "" if they can."""
     now, floor = clients_in(fleet, application), application.floor
     need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
     need = replace(need, demand=min(need.demand, target.replicas.total))
