@@ -1,4 +1,6 @@
-"""The routing records of a lab with `steer`, as their owner wrote them before the controller started."""
+"""The DNS records that another tool (their "owner") created before the controller started, such as the routing records of a lab
+with `steer`.
+"""
 
 from collections.abc import Iterator
 from itertools import cycle
@@ -54,7 +56,7 @@ def _alias(lab: Lab, name: str, cluster: LabCluster, weight: int) -> dict[str, A
 
 
 def _annotated(lab: Lab, application: LabApplication, provider: str) -> list[dict[str, Any]]:
-    """Plain addresses with all that an owner can attach to them."""
+    """Plain A records with the extras that the provider allows: metadata at Azure; comments, tags and proxying at Cloudflare."""
     name, clusters = f"{application.name}.{ZONE}", lab.first_clusters(application)
     if provider == "azure":
         records = [{"ipv4Address": address} for address in sorted(one.address for one in clusters)]

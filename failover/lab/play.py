@@ -217,7 +217,7 @@ def _until_stopped(lab: LabProcesses, talk: WriteLine) -> None:
 
 
 def _tell_truth(lab: LabProcesses, told: str, talk: WriteLine) -> str:
-    """Prints the true state of the database whenever other members write. Returns who does."""
+    """Prints the database's true state when its writers have changed. Returns the text that names the current writers."""
     with suppress(LabError):  # Ctrl-C may have ended its process already
         truth = truth_of(lab)
         if who_writes(truth) != told:
@@ -244,12 +244,11 @@ def _answer_request(lab: LabProcesses, text: str, talk: WriteLine) -> None:
 
 
 def set_earlier_state_aside(folder: Path) -> Path | None:
-    """Makes the folder of an earlier lab fit for a new one.
+    """Renames an earlier lab's state directory, so that a new lab can use the folder. Returns the new path, or None if there was
+    no state.
 
-    Rename the state directory of an earlier lab, and return its new place; None if there is none.
-
-    A new lab has new clusters and zones: with the old journal, its controller would take them for strangers. Raises
-    ScenarioError if the earlier lab still runs.
+    A new lab has new clusters and zones, which would not match the old journal. Raises ScenarioError if the earlier lab still
+    runs.
     """
     if not (folder / "names.json").exists():
         return None

@@ -56,7 +56,7 @@ class LabProcesses:
 
     @property
     def state(self) -> Path:
-        """Of several controllers, the last one's."""
+        """The controller's state directory. With several controllers, that of the last."""
         return self.state_of(self.lab.sites[-1].region) if self.lab.sites else self.folder / "state"
 
     def state_of(self, region: str) -> Path:
@@ -277,7 +277,7 @@ class LabProcesses:
         return [f"https://127.0.0.1:{port}" for port in [one.listen for one in self.lab.sites] or ports]
 
     def start_sites(self, *, controllers: bool = True) -> None:
-        """Start etcd, and then the controllers. The first region's acts."""
+        """Start etcd, and then the controllers. The first region's controller becomes the leader."""
         for site in self.lab.sites:
             self._spawn(
                 f"peers-{site.region}", "relay", [f"{site.peer_relay}:{site.peer}:{self.lab.distance_s / 2}"]
@@ -392,7 +392,7 @@ class LabProcesses:
             raise LabError(f"{name} did not take the fault: {answer or 'it hung up'}")
 
     def ask(self, name: str, asked: dict[str, Any]) -> Any:
-        """The same for a request whose answer is JSON."""
+        """Like `tell`, but returns the JSON answer."""
         answer = self._exchange(name, asked)
         try:
             return json.loads(answer)

@@ -84,7 +84,7 @@ class ZoneContent:
         return frozenset(found)
 
     def source(self, name: dns.name.Name) -> dns.name.Name:
-        """The name whose records answer for `name`: itself, or the wildcard that stands for it (RFC 4592 section 3.3)."""
+        """The name whose records answer for `name`: itself, or the matching wildcard (RFC 4592 section 3.3)."""
         encloser = name
         while encloser not in self.names:
             encloser = encloser.parent()

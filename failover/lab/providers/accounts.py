@@ -1,4 +1,4 @@
-"""The made-up ids under which the stand-ins of Cloudflare and Azure hold their zone."""
+"""The made-up ids of the zone in the Cloudflare and Azure fakes."""
 
 CLOUDFLARE_ZONE = "0123456789abcdef0123456789abcdef"
 AZURE_SUBSCRIPTION = "00000000-0000-0000-0000-000000000001"

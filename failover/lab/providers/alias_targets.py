@@ -1,4 +1,4 @@
-"""The load balancers that aliases and health checks of the Route 53 stand-in name by their host names."""
+"""The load balancers that aliases and health checks in the Route 53 fake refer to by host name."""
 
 import zlib
 from collections.abc import Mapping

@@ -1,8 +1,6 @@
-"""A strict fake for the five endpoints of an ARC cluster. Each is a path of one port.
+"""A strict fake of an AWS Application Recovery Controller (ARC) cluster. Its five regional endpoints are paths on one port.
 
-The sources are named in docs/development/provider-details.md.
-
-Route 53's API is always dead here: a request for it gets no answer.
+Route 53's own API never answers here. The sources are named in docs/development/provider-details.md.
 """
 
 import json
@@ -21,10 +19,10 @@ JSON = "application/x-amz-json-1.0"
 
 
 class ArcFake(SwitchFake):
-    """A row has `controls`, and the `addresses` of the records that follow them.
+    """The fake ARC cluster. Each row has routing `controls`, and the `addresses` of the records that they control.
 
-    `unavailable`: the regions that refuse. `on_range`: the safety rule, as the least and most controls that are on.
-    `busy`: so many changes are refused because they collide with another. `wait_s`: the rule's wait period after a change.
+    `unavailable`: regions that refuse requests. `on_range`: the safety rule's minimum and maximum of controls that are on.
+    `busy`: how many changes to refuse as concurrent. `wait_s`: the rule's wait period after a change.
     """
 
     def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0)) -> None:

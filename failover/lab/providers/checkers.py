@@ -1,12 +1,12 @@
-"""Runs the health checks of the Route 53 stand-in against the real endpoints, by Route 53's documented rules.
+"""Runs the Route 53 fake's health checks against the lab's endpoints, by Route 53's documented rules.
 
 * TCP: the connection must succeed within 4 s.
 * HTTP and HTTPS: also a status of 2xx or 3xx within another 2 s. Certificates are not verified.
 * `SearchString`: also this text in the first 5,120 bytes of the body.
 * `FailureThreshold` equal results in a row change the state.
 
-The real interval is 10 or 30 s; the lab may use a shorter one. The checkers look up no name and connect to loopback
-only: a check of any other endpoint keeps its state.
+The real interval is 10 or 30 s; the lab may use a shorter one. The checkers resolve no names and connect only to loopback: a
+check of any other endpoint keeps its state.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ SEARCHED_BYTES = 5120
 
 
 class Checkers:
-    """Runs every health check of a stand-in each `interval_s`, and publishes the records again when a state changes."""
+    """Runs all of the fake's health checks every `interval_s`, and republishes the records when a state changes."""
 
     def __init__(self, fake: Route53Fake, *, interval_s: float = 10.0) -> None:
         self._fake = fake
