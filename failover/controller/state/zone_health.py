@@ -1,4 +1,4 @@
-"""Asks a zone's name servers and its provider how the zone is, far less often than its records are read."""
+"""Checks the health of each DNS zone at its name servers and its provider, far less often than its records are read."""
 
 from collections.abc import Sequence
 
@@ -23,7 +23,7 @@ class ZoneHealth:
         self._ports = ports
         self.servers: dict[ZoneName, tuple[ServerAnswer, ...]] = {}
         self.differs_since: dict[ZoneName, dict[str, float]] = {}
-        """By server: the first of its answers in a row that did not match (monotonic seconds)."""
+        """By name server: since when its answers have continuously differed (monotonic seconds)."""
         self.warnings: dict[ZoneName, tuple[str, ...]] = {}
         """The latest warnings of each zone's `check`, for providers with an API."""
         self.quotas: dict[ZoneName, tuple[Quota, ...]] = {}
@@ -32,10 +32,10 @@ class ZoneHealth:
         self._asked_health: dict[ZoneName, float] = {}
 
     async def ask_servers(self, name: ZoneName, state: ZoneState | None) -> list[ServerAnswer]:
-        """Ask all authoritative servers whether they serve what the primary holds: often while one is silent or differs, else
-        rarely.
+        """Checks that all authoritative servers match the primary, and returns the answers whose state has changed.
 
-        Servers that were silent during a run are checked again here (I15). Returns the answers that have turned.
+        Checks often while a server is silent or differs, and rarely otherwise. Servers that were silent during a run are
+        checked again here (I15).
         """
         zone = self._ports.zones.get(name)
         before = {answer.server: answer for answer in self.servers.get(name, ())}
@@ -93,5 +93,5 @@ class ZoneHealth:
 
 
 def _has_turned(was: ServerAnswer | None, answer: ServerAnswer) -> bool:
-    """A server's first answer counts only if it differs from the primary's."""
+    """Whether a name server's state has changed. Its first answer counts as a change only if it differs from the primary's."""
     return (was.answered, was.matches) != (answer.answered, answer.matches) if was else not answer.matches

@@ -1,4 +1,7 @@
-"""Compares each promised `rto` with the time that detection, the start of pods and the names' TTL need."""
+"""Compares each application's `rto` objective with the time needed for detection, pod startup and DNS TTL expiry.
+
+An `Allowance` is the result for one application.
+"""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -15,7 +18,7 @@ RUNS_ASKED = 20
 
 
 def allowances(context: Context) -> list[Allowance]:
-    """One for each application with an `rto`, for the region whose loss is confirmed last."""
+    """Returns the comparison for each application with an `rto`, assuming the loss of the region that takes longest to confirm."""
     fleet, promising = context.policy.fleet, [one for one in context.policy.applications if one.rto_s]
     if not promising:
         return []
@@ -54,7 +57,9 @@ def _allowance(application: Application, detection_s: float, pods_s: float | Non
 
 
 def _pods_s(context: Context) -> dict[str, float]:
-    """The latest measurement of each application. A drill's span covers all that it moved, and outlives its runs."""
+    """Returns each application's latest measured pod startup time. A drill has one time for all its applications, which outlives
+    its runs.
+    """
     found: dict[str, float] = {}
     for record in context.journal.drills.drills:
         for span in record.ended.spans if record.ended and record.measured else ():
@@ -67,7 +72,7 @@ def _pods_s(context: Context) -> dict[str, float]:
 
 
 def _capacity_s(run: Run) -> Iterator[tuple[str, float]]:
-    """From the first change that adds replicas until all are ready."""
+    """Yields each application's seconds from the first scale-up until all replicas were ready."""
     sent: dict[str, list[datetime]] = {}
     done: dict[str, list[datetime]] = {}
     unfinished = set[str]()

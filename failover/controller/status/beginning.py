@@ -1,4 +1,4 @@
-"""The moment at which something began, for the status."""
+"""A stable start time for the `since` fields of the status."""
 
 from failover.controller.state.steady_clock import SLEW
 from failover.model.codec import to_plain

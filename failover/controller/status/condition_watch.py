@@ -1,4 +1,6 @@
-"""Emits an event when a condition begins, changes its severity or ends, and the figures of the fleet when they change."""
+"""Emits an event when a condition begins, changes severity or ends, and emits the fleet's metric values (`figures`) when they
+change.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 
@@ -16,16 +18,17 @@ from failover.status.table import BLIND_SPOT, NOTICES
 from failover.status.times import seconds_of
 
 AGAIN_S = 60.0
-"""A condition that comes back sooner pages no second time; nor does a further blind spot of the same kind."""
+"""A condition that recurs within this time does not page again. Neither does another monitoring gap of the same kind."""
 REST_FACTOR, REST_MAX_S = 5.0, 5.0
 OF_A_STANDBY = frozenset({"journal", *NOTICES})
-"""A standby tells only its own trouble. The acting controller tells of the fleet."""
+"""A standby controller reports only its own problems. The leader reports on the fleet."""
 
 
 class ConditionWatch:
-    """`status`: builds the status. `every_s`: the longest time between two evaluations. `observe`: gets the result of each.
+    """Evaluates the conditions.
 
-    `knows_leader`: whether this controller acts, or knows of one that does.
+    `status`: builds the status. `every_s`: the longest time between two evaluations. `observe`: receives each result.
+    `knows_leader`: whether this controller leads, or knows of a leader.
     """
 
     def __init__(
@@ -145,7 +148,7 @@ def _of_service(application: ApplicationRow) -> Iterator[tuple[str, str]]:
 
 
 def _of_drills(drills: Drills) -> Iterator[tuple[str, str]]:
-    """A drill that has never passed has the time 0, so that a rule about its age fires. An unknown time has no figure."""
+    """Yields drill metrics, omitting unknown times. A drill that never passed has the success time 0, so that an age alert fires."""
     for drill in drills["schedule"]:
         yield f"drill_success:{drill['name']}", str(int(seconds_of(drill["last_success_at"])))
         if drill["last"] is not None:
@@ -161,7 +164,7 @@ def _of_drills(drills: Drills) -> Iterator[tuple[str, str]]:
 
 
 def _of_database(database: DatabaseRow) -> Iterator[tuple[str, str]]:
-    """A member whose role or time is unknown has no such figure."""
+    """Yields each database member's role and recovery point as metrics, omitting unknown values."""
     for one in database["members"]:
         name = f"{database['name']}/{one['cluster']}"
         if one["role"] != "unknown":

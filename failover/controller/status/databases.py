@@ -1,4 +1,6 @@
-"""The rows of the databases in the status: writer, copies, the time up to which each is safe, and what is wrong."""
+"""Builds the database rows of the status: the primary (`writer`), the standby databases with their recovery points, and any
+problems.
+"""
 
 from dataclasses import replace
 
@@ -17,7 +19,7 @@ from failover.planner.databases.situation import Situation
 from failover.status import database_rows as rows
 
 FENCING_S = 30.0
-"""An owed fence that takes longer needs a person."""
+"""If fencing an old primary takes longer than this, a person is needed."""
 
 
 def database_rows(context: Context) -> list[rows.DatabaseRow]:
@@ -62,7 +64,7 @@ def database_rows(context: Context) -> list[rows.DatabaseRow]:
 
 
 def _is_being_fenced(context: Context, found: Situation) -> bool:
-    """Whether an owed fence is under way or about to be sent, and the last one has not failed."""
+    """Whether an old primary is being fenced or is about to be, and the last attempt has not failed."""
     part, record = fence_part_name(found.database.name), found.state.record
     if not record.deposed or context.doubt or context.operator_state.pause is not None:
         return False
@@ -79,7 +81,10 @@ def _is_being_fenced(context: Context, found: Situation) -> bool:
 
 
 def _is_at_work(step: object, state: StepState, *, committed: bool) -> bool:
-    """A planned move that still waits for replicas has not touched the writer, so a failure of that is no part of it."""
+    """Whether the step is part of a database move in progress.
+
+    A planned move that still waits for replicas has not touched the primary, so it does not explain a failure of the primary.
+    """
     if state in (StepState.DONE, StepState.FAILED) or isinstance(step, DatabaseStep | WaitDatabaseStep):
         first = isinstance(step, DatabaseStep) and not step.needs
         return state not in (StepState.DONE, StepState.FAILED) and (committed or first)

@@ -1,4 +1,6 @@
-"""The parts of the status about the intended state: differences with the time since which they last, and open moves."""
+"""Builds the status rows for the desired (`intended`) state, for drift (`differences`) and its age, and for moves awaiting
+failback.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
@@ -27,7 +29,7 @@ Compared = Mapping[ApplicationName, tuple[Intended, tuple[Difference, ...]]]
 
 
 class DriftRows:
-    """Compares the fleet with its intended state, and remembers when each difference was first seen."""
+    """Compares the fleet with its desired state, and remembers when each drift was first seen."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -37,7 +39,7 @@ class DriftRows:
         self._since: dict[tuple[str, str, ApplicationName], Beginning] = {}
 
     def rows(self) -> tuple[dict[ApplicationName, document.IntendedRow], list[document.DifferenceRow]]:
-        """The intended state of each application, and all differences."""
+        """Returns the desired state of each application, and all drift."""
         found, now = self._compare(), self._context.now()
         differences = _each_once(*(one for _, some in found.values() for one in some), *self._of_departed)
         keys = [(one.code, one.subject, one.application) for one in differences]
@@ -58,12 +60,12 @@ class DriftRows:
         ]
 
     def is_stopped(self, application: Application) -> bool:
-        """Whether the comparison behind the last `rows` found it stopped, or its probes have yet to see it start."""
+        """Whether the last `rows` call found the application stopped, or its probes have not yet seen it start."""
         found = self._found.get(application.name)
         return (found is not None and found[0].stopped) or stops_or_starts(self._context, application)
 
     def _may_be_hidden(self, application: ApplicationName) -> bool:
-        """After a run, no difference of the application shows until its clusters were read again."""
+        """Whether the application's drift may be invisible: after a run, none shows until the clusters have been read again."""
         context = self._context
         changed, limit_s = (
             context.history.changed_at.get(application),
@@ -103,7 +105,7 @@ class DriftRows:
         return self._found
 
     def _note_usual_replicas(self) -> None:
-        """Only the leader knows which replicas runs have moved."""
+        """Updates the usual replicas, in the leader only: no other controller knows which replicas runs have moved."""
         context, now = self._context, self._context.now()
         if context.leadership.acting(now):
             found = self._found.items()
@@ -113,7 +115,7 @@ class DriftRows:
 
 
 def _each_once(*differences: Difference) -> list[Difference]:
-    """A name that several applications have had in turn is found for each of them."""
+    """Removes duplicates. A DNS name that several applications have owned in turn is reported for each of them."""
     return list({(one.code, one.subject, one.sentence): one for one in differences}.values())
 
 
@@ -153,7 +155,7 @@ def unlisted_rows(context: Context) -> list[document.UnlistedRow]:
 def move_rows(
     context: Context, used_again: Collection[tuple[ClusterName, ApplicationName]]
 ) -> list[document.MoveRow]:
-    """The open moves, one for each domain, without clusters and applications that have left the policy."""
+    """Returns a row for each domain that awaits failback. Omits clusters and applications that have left the policy."""
     found: dict[str, document.MoveRow] = {}
     clusters, known = context.policy.fleet.region_of, {one.name for one in context.policy.applications}
     for item in context.history.displacements:

@@ -1,4 +1,4 @@
-"""The key `drills` of the status, from the policy and the journal's fold of drills."""
+"""Builds the `drills` section of the status from the policy and the journal. `promises` are the `rto` and `rpo` objectives."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -18,13 +18,13 @@ from failover.policy.cron import CronError, first_due
 from failover.status import drill_rows as rows
 
 RECENT, RECENT_MAX = timedelta(hours=1), 20
-"""So long a leader can still tell people of a drill's end."""
+"""How long after a drill's end a leader can still notify people of it, and for how many drills."""
 Promised = dict[tuple[str, str], float | None]
 """By (`rto`, application) and (`rpo`, database)."""
 
 
 def drills_row(context: Context) -> rows.Drills | None:
-    """None for a fleet without drills and promised times."""
+    """Returns the `drills` section, or None for a fleet without drills, `rto` or `rpo`."""
     policy, history, now = context.policy, context.journal.drills, context.now().wall
     promised: Promised = {("rto", one.name): one.rto_s for one in policy.applications}
     promised |= {("rpo", one.name): one.rpo_s for one in policy.databases}
@@ -45,7 +45,7 @@ def drills_row(context: Context) -> rows.Drills | None:
 
 
 def _stranded(context: Context) -> Iterator[rows.PlayedDrill]:
-    """The drills that ended away from home, and still are."""
+    """Yields the drills that ended without a complete failback, and still lack one."""
     away = {one.run for one in context.history.displacements}
     for record in context.journal.drills.drills:
         runs = record.ended.runs if record.ended is not None and not record.ended.home else ()
@@ -141,7 +141,7 @@ def _promises(promised: Promised, history: DrillHistory) -> Iterator[rows.Object
 
 
 def _incident(incident: IncidentMeasured, promised: Promised) -> rows.Incident:
-    """A promise that the policy has relaxed or dropped since then counts no more."""
+    """Returns the incident with its missed objectives. A miss no longer counts if the current policy would allow it."""
 
     def broke(one: Recovery | Lag) -> bool:
         return one.kept is False and _as_promised(one, promised).kept is False

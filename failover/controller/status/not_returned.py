@@ -1,4 +1,6 @@
-"""Clients that a cluster lost with an outage and has not got back, for `status`: only a failback returns them."""
+"""Finds recovered clusters that have not got their traffic back after an outage, for `status`. Only a failback returns the
+traffic.
+"""
 
 from collections.abc import Collection, Mapping
 
@@ -17,8 +19,10 @@ def not_returned(
     history: RunHistory,
     published: Mapping[ApplicationName, Collection[ClusterName]],
 ) -> list[document.NotReturned]:
-    """One row for each domain that a failback can return: the applications that serve in the cluster again, and whose DNS names
-    do not give it since a run answered its loss. Drained clusters are left out: they are empty on purpose.
+    """Returns a row for each domain that can fail back to this cluster.
+
+    A row lists the applications that serve in the cluster again, but whose DNS names have omitted it since a failover. Drained
+    clusters are left out: they are empty on purpose.
     """
     verdict = judgement.of_cluster(cluster)
     if verdict is None or not verdict.kind.serves:

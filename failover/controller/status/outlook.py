@@ -1,4 +1,4 @@
-"""Works out, again and again, what the loss of each region would mean now. No condition depends on it."""
+"""Periodically computes the `outlook` of the status: what the loss of each region would mean now. No condition depends on it."""
 
 from failover.controller.state.context import Context
 from failover.controller.status.survivability import survivability_row
@@ -10,7 +10,7 @@ from failover.status.document import Details
 EVERY_S = 30.0
 AFTER_CHANGE_S = 3.0
 REST_FACTOR, REST_FACTOR_AFTER_CHANGE = 100.0, 20.0
-"""A plan may have to wait for it. So it takes a hundredth of the time at most, and a twentieth while there is no result."""
+"""The computation can delay a plan, so it uses at most 1/100 of the time, or 1/20 while there is no result."""
 
 
 class Outlook:

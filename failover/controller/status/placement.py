@@ -115,7 +115,7 @@ def _placed(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Re
 
 
 def _given(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Reason]:
-    """Replicas that it gave up, or got back, in a run for another application."""
+    """Yields the replicas that the application gave up, or got back, in a run for another application."""
     for part in run.plan.applications:
         for row in part.sheds:
             if row.owner != application.name or part.left_out is not None:
@@ -136,9 +136,10 @@ def _row(reason: _Reason, run: Run) -> dict[str, Any]:
 def survives_row(
     asked: tuple[datetime, Survivability] | None, failing: Collection[ApplicationName]
 ) -> dict[str, Any] | None:
-    """The latest survivability check, without the domains whose loss is harmless; None before the first check.
+    """Returns the latest survivability check, without the domains whose loss is harmless; None before the first check.
 
-    `failing`: the applications that fail a check or lack a certificate now. No other one's promise is still broken by that.
+    `failing`: the applications that fail a check or lack a certificate now. For all others, objectives that were missed only
+    for those reasons are omitted.
     """
     if asked is None:
         return None

@@ -1,4 +1,4 @@
-"""Replicas that were started on suspicion, for `status`: how many, for which domain, and how many of them are ready."""
+"""Counts pre-scaled (`prepared`) replicas for `status`: how many were added, for which domain, and how many are ready."""
 
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.run_history import RunHistory
@@ -10,7 +10,7 @@ from failover.status import document
 def preparation_rows(
     history: RunHistory, prepared: Spares, world: ObservedFleet
 ) -> list[document.PreparationRow]:
-    """One row for each domain that something was prepared for last."""
+    """Returns a row per domain. An application's replicas count for the domain of its latest pre-scaling."""
     rows: dict[str, document.PreparationRow] = {}
     for (cluster, workload), spare in prepared.items():
         domain = str(history.preparations[spare.application][-1].plan.domain)
@@ -23,7 +23,7 @@ def preparation_rows(
 def without_prepared(
     application: ApplicationName, prepared: Spares, ready: int, wanted: int
 ) -> tuple[int, int]:
-    """Ready and wanted replicas of an application, as clients need them: prepared ones are no need."""
+    """Returns an application's ready and wanted replicas without the pre-scaled ones, which clients do not need."""
     extra = sum(item.replicas for item in prepared.values() if item.application == application)
     wanted = max(0, wanted - extra)
     return (min(ready, wanted) if extra else ready), wanted

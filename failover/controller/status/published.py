@@ -1,4 +1,4 @@
-"""Which clusters DNS gives to an application's clients, for `status`."""
+"""Determines, for `status`, the `published` clusters of each application: those to which its DNS names point."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
@@ -17,7 +17,11 @@ from failover.planner.presence import Presence
 def published_clusters(
     policy: Policy, intended: Iterable[RecordSet], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ApplicationName, frozenset[ClusterName]]:
-    """By what runs wrote last (`intended`), else by the zone, which alone knows an owner's weights. A name of which neither is known may give every cluster that it has."""
+    """Returns the clusters to which each application's DNS names point.
+
+    Uses what runs wrote last (`intended`), or else the zone. Weights that a record's owner sets always come from the zone. If
+    neither source is available, all clusters of the DNS name count.
+    """
     written = {item.key: item for item in intended}
     values = published_values(policy.fleet.clusters)
     return {item.name: _published(item, written, values, zones) for item in policy.applications}

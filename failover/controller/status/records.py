@@ -12,7 +12,7 @@ from failover.status.document import RecordRow
 def record_row(
     application: Application, name: DNSName, observed: ObservedFleet, prepared: Spares
 ) -> RecordRow:
-    """`shares`: percent of the clients, for a name with weights or members."""
+    """Returns the row of one DNS name. `shares`: percent of the clients, if the name has weights or routing records."""
     state = observed.zones.get(name.zone)
     found = state.find(name.name, name.record_type) if state else None
     row: RecordRow = {

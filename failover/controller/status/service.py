@@ -22,7 +22,9 @@ CHECK_WORDS = {
 STARVED_GAP_S = 20.0
 """A shortage of replicas that is not seen for a moment, as between two runs, keeps its age."""
 HIDDEN_S = 120.0
-"""So does one that cannot be seen for up to this long: no controller is active, or a zone or a cluster cannot be read."""
+"""A shortage also keeps its age if it cannot be observed for up to this long: there is no leader, or a zone or cluster is
+unreadable.
+"""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -162,7 +164,7 @@ class ServiceRows:
         return None
 
     def _of_resolvers(self, row: ApplicationRow, told: Collection[str], now: Now) -> Iterator[FailureRow]:
-        """Requests that fail behind a proxy, or at a cluster that resolvers still give although it has left DNS."""
+        """Yields failures behind a proxy, or at a cluster that was removed from DNS but is still cached by resolvers."""
         lost = {one["cluster"] for one in row["clusters"] if not one["serves"]}
         for cluster, found in self._context.checks.failures_by_name(ApplicationName(row["name"]), lost):
             if cluster not in told and not (cluster == NO_CLUSTER and told):

@@ -1,4 +1,6 @@
-"""Turns the result of a survivability check into plain data, a sentence and an event for metrics."""
+"""Turns the result of a survivability check into plain data, a sentence and an event for metrics. A `promise` is a `survives`
+objective.
+"""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -21,11 +23,13 @@ DOMAINS_TOLD = 8
 
 
 def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> dict[str, Any]:
-    """Plain data: an outcome a loss, the promises that are broken or cannot be shown to hold, and what is unknown.
+    """Returns plain data: one outcome per loss, the objectives that are missed (`broken`) or unproven (`unshown`), and what is
+    unknown.
 
-    `unseen_losses`: sentences about regions whose loss too few vantages would see; `needed_vantages`: about those that no
-    vantage may be away for. `idle`: workloads that run in no cluster. `rto`: only where one is promised.
-    A broken promise has `by_check` if only a failing check or a certificate breaks it.
+    `unseen_losses`: sentences about regions whose loss too few vantages would see. `needed_vantages`: about regions with no
+    vantage to spare. `idle`: workloads that run in no cluster. `rto`: present only if the policy sets one.
+
+    A missed objective has `by_check` if a failing check or a certificate is the only cause.
     """
     by_checks = found.broken_by_checks
     return {
@@ -121,7 +125,7 @@ def _doubts(found: Survivability) -> str:
 
 
 def event_of(found: Survivability, at: datetime) -> TelemetryEvent:
-    """What metrics are made from."""
+    """Returns the event from which the survivability metrics are made."""
     survived = sum(item.survives is True for item in found.outcomes)
     least = min((item.headroom_percent for item in found.outcomes), default=100.0)
     rows = [

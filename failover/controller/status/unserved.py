@@ -34,7 +34,7 @@ def _has_answered_since(verdict: Verdict, mono: float) -> bool:
 
 
 class Unserved:
-    """Knows only the judgements of which a status was built."""
+    """Tracks the clusters that are not seen to serve. Sees verdicts only when a status is built."""
 
     def __init__(self) -> None:
         self._since: dict[ClusterName, Beginning] = {}
@@ -43,9 +43,10 @@ class Unserved:
         """When each cluster was last seen with a confirmed loss, in monotonic seconds."""
 
     def since(self, judgement: Judgement, now: Now) -> dict[ClusterName, str]:
-        """A warm-up begins the count anew, unless a vantage has seen the cluster fail: no verdict is expected before its end.
+        """Returns since when each cluster has not been seen to serve.
 
-        So does a lost cluster that answers again: its vantages need some probes to agree that it is back.
+        A warm-up resets the time, because no verdict is expected yet, unless a vantage has seen the cluster fail. The time also
+        resets when a lost cluster answers again, because the vantages need several probes to agree that it is back.
         """
         unseen = {
             one.subject.cluster: one
