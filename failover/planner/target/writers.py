@@ -1,4 +1,6 @@
-"""The target of a single writer in a failback: it stops wherever it may run, and then starts where it rests (I10)."""
+"""Plans the failback of a single writer: stop the writer wherever it may run, then start it in its baseline (`home`) cluster
+(I10).
+"""
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
@@ -9,16 +11,16 @@ from failover.planner.target.target import Target, Targets, homes_of
 
 
 def writer_homes(fleet: FleetView, target: Target) -> list[ClusterName]:
-    """The returning clusters that get it."""
+    """Returns the clusters being failed back to that get the single writer."""
     return [
         name for name in sorted(homes_of(fleet)) if target.goal.get(name) and target.replicas.at(name).resting
     ]
 
 
 def runs_elsewhere(fleet: FleetView, target: Target) -> tuple[list[ClusterName], list[ClusterName]]:
-    """(Clusters in which it has to stop first, clusters in which it may run and that cannot be asked).
+    """Returns (clusters where the single writer must stop first, unreachable clusters where it may still run).
 
-    A cluster in which a run has started it, and which the policy no longer names, counts as still running it.
+    A cluster that has left the policy counts as still running the writer if a run started the writer there.
     """
     homes = writer_homes(fleet, target)
     named = {rule.cluster for rule in target.workload.placement}

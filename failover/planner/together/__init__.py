@@ -1,1 +1,1 @@
-"""Keeps an application whole: a cluster runs a replica of each of its workloads, or none of them."""
+"""Implements `together`: a cluster runs a replica of every workload of an application, or none of them."""

@@ -1,4 +1,4 @@
-"""Finds the workloads of an application that stay together, and the clusters in which they are whole.
+"""Finds the groups of workloads that must run together, and the clusters where a group is `whole` (runs completely).
 
 A Service reaches only pods of its own cluster, so a cluster that lacks one workload serves nobody.
 """
@@ -20,10 +20,10 @@ Replicas = dict[tuple[ClusterName, WorkloadRef], int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Group:
-    """Workloads with the same clusters, without those that run nowhere.
+    """Workloads whose placements name the same clusters, excluding workloads that run nowhere.
 
-    `least`: replicas of each in every cluster that serves. `each`: those that never have more. `writers`: single writers that a
-    Service selects; they bind the group to their cluster.
+    `least`: each workload's minimum replicas in a serving cluster. `each`: the workloads that run exactly that minimum.
+    `writers`: single writers that a Service selects, which bind the group to their cluster.
     """
 
     application: Application
@@ -48,7 +48,7 @@ class Group:
         )
 
     def whole_in(self, fleet: FleetView) -> frozenset[ClusterName]:
-        """Clusters that run all of it. A workload that could not be read is not missing."""
+        """Returns the clusters that run the whole group. An unreadable workload does not count as missing."""
         needed = [*self.carried, *(one.ref for one in self.writers)]
         return frozenset(
             name
@@ -66,8 +66,8 @@ class Group:
         )
 
     def preferred(self, among: Collection[ClusterName]) -> frozenset[ClusterName]:
-        """Of these clusters, those in which the placement wants it: the first group's with a weight, and those with a minimum
-        or a standby.
+        """Returns the preferred clusters of `among`: weighted clusters of the first placement group, and those with minimum or
+        standby replicas.
         """
         found: set[ClusterName] = set()
         for workload in self.workloads:
@@ -184,7 +184,7 @@ def scales_to_zero(state: WorkloadState) -> bool:
 
 
 def is_selected(workload: Workload, states: Iterable[WorkloadState]) -> bool:
-    """Whether a Service selects the workload. Where no Service could be read, one may."""
+    """Whether a Service selects the workload. Assumes so if no Service could be read."""
     if workload.released is not None:
         return workload.released.selected
     known = [state.selected for state in states if state.selected is not None]
@@ -194,7 +194,9 @@ def is_selected(workload: Workload, states: Iterable[WorkloadState]) -> bool:
 def published_in(
     fleet: FleetView, application: Application, changes: Iterable[tuple[ZoneName, RecordChange]] = ()
 ) -> frozenset[ClusterName]:
-    """Clusters to which one of its names sends clients after these changes. A zone that cannot be read may hold any."""
+    """Returns the clusters that the application's DNS names point to after these changes. In an unreadable zone, every listed
+    cluster counts.
+    """
     changed = {(zone, *change.after.key): change.after for zone, change in changes}
     if changed:
         fleet = replace(fleet, record_sets=fleet.record_sets | changed)

@@ -1,7 +1,8 @@
-"""Places replicas so that every cluster which gets some runs the whole group.
+"""Places replicas so that every cluster that gets any runs the whole group of workloads.
 
-The engine places workloads one by one. So a group *opens* a cluster: each of its workloads gets a minimum there, and a cluster that
-cannot meet them all is given up. The engine is asked again until no group opens or gives up another cluster.
+The engine treats each workload separately. To "open" a cluster, a group gives each of its workloads a minimum there, and drops
+the cluster if not all minimums fit. The engine runs again until no group opens or drops a cluster. A `case` is one workload's
+placement request.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -31,7 +32,7 @@ from failover.planner.together.groups import Group, groups_of, published_in, wan
 Cases = Mapping[ApplicationName, Sequence[PlacementRequest]]
 
 OPENING_ROUNDS = 12
-"""After this number of answers of the engine, clusters are only given up."""
+"""After this many engine runs, groups may drop clusters but open no more."""
 
 
 def place_together(
@@ -59,11 +60,11 @@ def place_together(
 
 
 class _GroupPlan:
-    """The clusters that one group serves from after the plan.
+    """Chooses the clusters that one group serves from after the plan.
 
-    `_whole`: run it already. `_opened`: get what they lack of it. `_unopened`: could be opened, the best first. `_lead`: the one
-    workload that may use these; where the engine puts it, the group follows. `_torn`: run a part of it, and carry nothing
-    unless they are opened.
+    `_whole` clusters already run the group. `_opened` clusters get their missing workloads. `_unopened` clusters could be
+    opened, best first. `_lead` is the one workload that may use unopened clusters; the group follows wherever the engine puts
+    it. `_torn` clusters run only part of the group, and do not count unless opened.
     """
 
     def __init__(
@@ -94,7 +95,9 @@ class _GroupPlan:
         self._begin(away, free)
 
     def _widened(self, case: PlacementRequest, targets: Eligibility) -> PlacementRequest:
-        """The case with its candidates, even if it lost nothing, and without the replicas beside a part that cannot start."""
+        """Returns the case with candidate clusters even if it lost nothing, discounting clusters where part of the group cannot
+        start.
+        """
         fleet = self._fleet
         if not case.loss.replicas:
             found = candidates(fleet, case.application, case.workload, targets, {})
@@ -120,7 +123,7 @@ class _GroupPlan:
         )
 
     def _openable(self, free: FreeCapacity, away: Collection[ClusterName]) -> list[ClusterName]:
-        """Clusters that may take every workload which they lack, and have room for these."""
+        """Returns the clusters that may take, and have capacity for, every workload they lack."""
         fleet, group = self._fleet, self._group
         running = group.running_in(fleet)
         rules = {name: rule for case in self._cases for name, (rule, _) in case.candidates.items()}
@@ -172,7 +175,9 @@ class _GroupPlan:
         return found
 
     def _begin(self, away: Collection[ClusterName], free: FreeCapacity) -> None:
-        """A deploy opens the clusters that the placement prefers. A move first mends those that are torn."""
+        """Opens the first clusters: for a deploy those that the placement prefers, for a move those that run only part of the
+        group.
+        """
         group, running = self._group, self._group.running_in(self._fleet)
         if self._deploys and (self._stays or not group.writers):
             wished = group.preferred(group.clusters) | running
@@ -245,7 +250,7 @@ class _GroupPlan:
         return lead
 
     def revise(self, placed: JointPlacement, *, may_open: bool) -> bool:
-        """Gives up and opens clusters by the engine's answer. True if it has to be asked again."""
+        """Drops and opens clusters according to the engine's result. Returns True if the engine must run again."""
         unmet = {
             name: case.workload.ref
             for name in self._opened
@@ -319,7 +324,9 @@ class _GroupPlan:
         return replace(case, candidates=found, loss=replace(case.loss, replicas=replicas))
 
     def _each(self, case: PlacementRequest) -> PlacementRequest:
-        """Its demand is what the clusters that serve run afterwards. Without any, it is what one of them would need."""
+        """Returns the request for a `replicas: each` workload. Its demand is the total in the clusters that will serve or, without
+        any, one cluster's count.
+        """
         fleet, ref = self._fleet, case.workload.ref
         case = self._group.restrict(case, [name for name in self._opened if self._lacks(case, name)])
         found = {

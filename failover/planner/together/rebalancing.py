@@ -46,7 +46,7 @@ class Opening:
 
 
 def is_movable(fleet: FleetView, workload: Workload) -> bool:
-    """Single writers stay, and so do workloads that an autoscaler sizes."""
+    """Whether a rebalance may move the workload. Single writers and autoscaled workloads stay."""
     states = [fleet.state(rule.cluster, workload.ref) for rule in workload.placement]
     return not is_single_writer(fleet, workload) and not any(one and one.autoscaler for one in states)
 
@@ -54,7 +54,7 @@ def is_movable(fleet: FleetView, workload: Workload) -> bool:
 def open_preferred(
     fleet: FleetView, groups: Sequence[Group], free: FreeCapacity, targets: Eligibility, moves: int
 ) -> Opening:
-    """Starts each group in the clusters that its placement prefers, as far as room and `moves` allow."""
+    """Starts each group in the clusters that its placement prefers, as far as capacity and `moves` allow."""
     opening = Opening()
     for group in sorted(groups, key=lambda one: one.application.tier):
         usable = set(group.clusters).intersection(
@@ -86,7 +86,7 @@ def _is_pinned(fleet: FleetView, group: Group, cluster: ClusterName) -> bool:
 def _start_group(
     fleet: FleetView, group: Group, cluster: ClusterName, free: FreeCapacity, opening: Opening, moves: int
 ) -> bool:
-    """Starts the group's missing replicas in a cluster. Returns False, with a note, if room or `moves` do not suffice."""
+    """Starts the group's missing replicas in a cluster. Returns False, with a note, if capacity or `moves` is too small."""
     lacking = {
         one: number
         for one in group.workloads

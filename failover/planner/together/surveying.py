@@ -1,7 +1,7 @@
-"""Works out what the loss of each domain would leave without a place, with groups kept whole.
+"""Works out which replicas would stay unplaced after the loss of each domain, keeping groups of workloads together.
 
-The engine answers for all domains at once, with each group held to the clusters that run it. A loss for which a group might have
-to open another cluster, or for which new nodes go before a later group's room, is then planned as an evacuation would plan it.
+The engine solves all losses at once, with each group restricted to the clusters that run it. A loss is then planned as a full
+evacuation if a group might need another cluster, or if new nodes take priority over a later placement group's capacity.
 """
 
 from collections.abc import Mapping, Sequence
@@ -90,7 +90,7 @@ def _may_open(
     sites: frozenset[ClusterName],
     answer: joint.Survival,
 ) -> bool:
-    """Whether the clusters that run the group would not do after this loss."""
+    """Whether the group might need another cluster after this loss."""
     if sites.isdisjoint(group.clusters) or sites.isdisjoint(group.running_in(fleet)):
         return False
     short = {key for key, _ in answer.victims} & {

@@ -1,4 +1,4 @@
-"""Finds clusters that run only a part of an application, for `status` and for the plan of a deploy."""
+"""Finds `torn` clusters, which run only some of an application's workloads, for `status` and for deploy plans."""
 
 from collections.abc import Callable, Mapping
 
@@ -10,7 +10,7 @@ from failover.planner.objects.residents import companions, is_resident
 from failover.planner.together.groups import by_clusters, is_selected, scales_to_zero
 
 Torn = Mapping[ClusterName, tuple[WorkloadRef, ...]]
-"""The workloads that each torn cluster lacks."""
+"""The missing workloads of each cluster that runs only part of an application."""
 
 
 def torn_clusters(
@@ -34,12 +34,14 @@ def torn_clusters(
 
 
 def _stands_by(application: Application, workload: Workload) -> bool:
-    """A webhook's server runs in standby clusters too."""
+    """Whether the workload is a webhook server or helper that also runs in standby clusters."""
     return is_resident(workload) and bool(companions(application, workload))
 
 
 def _is_missed(workload: Workload, state: WorkloadState) -> bool:
-    """A cluster serves without a workload that its autoscaler starts on demand, and without one copy that nothing calls."""
+    """Whether the workload is stopped although needed. Scale-to-zero workloads, and single writers that no Service selects, are
+    not needed.
+    """
     if state.wanted or scales_to_zero(state):
         return False
     return not workload.has_single_writer(by_volume=state.single_writer) or is_selected(workload, [state])

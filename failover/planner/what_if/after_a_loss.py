@@ -17,7 +17,9 @@ ClientShares = Mapping[ApplicationName, Mapping[ClusterName, int]]
 
 
 def client_shares(fleet: FleetView, lost: frozenset[ClusterName]) -> ClientShares:
-    """Of the applications that have clients in the lost clusters, and whose DNS names tell where all of them go."""
+    """Returns the client shares after the loss, for applications with clients in the lost clusters whose DNS names account for all
+    clients.
+    """
     found = {}
     for application in (one for one in fleet.policy.applications if not lost.isdisjoint(one.clusters)):
         clients = clients_in(fleet, application)
@@ -40,7 +42,7 @@ def _replicas(fleet: FleetView, application: Application, cluster: ClusterName) 
 def _of_standbys(
     fleet: FleetView, application: Application, lost: frozenset[ClusterName]
 ) -> dict[ClusterName, Fraction]:
-    """No cluster with clients is left, so the next group of the placement takes them."""
+    """Returns the shares of the next placement group, which takes over when every cluster with clients is lost."""
     rules = [rule for one in application.workloads for rule in one.placement]
     rules = [
         rule for rule in rules if rule.cluster not in lost and rule.weight and fleet.carries(rule.cluster)
@@ -59,7 +61,10 @@ Doubts = list[tuple[frozenset[ClusterName], ClusterName, str]]
 
 
 def uncounted_rules(fleet: FleetView) -> Doubts:
-    """Only a person moves a single writer, so its volumes leave no doubt about automation."""
+    """Returns the scheduling rules that capacity counts ignore and that may keep replicas from starting.
+
+    Single writers are skipped, because only a person moves them.
+    """
     found: Doubts = []
     for workload in (one for application in fleet.policy.applications for one in application.workloads):
         states = {
@@ -102,7 +107,9 @@ def doubts_for(doubts: Doubts, lost: frozenset[ClusterName]) -> tuple[str, ...]:
 
 
 def provider_notes(fleet: FleetView) -> Iterator[str]:
-    """Says what the loss of an API's only region means, whether or not a cluster lies there."""
+    """Yields a warning for each used Global Accelerator zone, whose API runs in one region only, whether or not a cluster is
+    there.
+    """
     used = {name.zone for one in fleet.policy.applications for name in one.dns}
     for zone in (
         one for one in fleet.policy.zones if one.provider == "global-accelerator" and one.name in used

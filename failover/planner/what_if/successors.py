@@ -1,4 +1,4 @@
-"""Whether a controller could act after a loss that takes the acting one along."""
+"""Checks whether a standby controller (`heir`) could carry out the failover if the leader is lost with its region."""
 
 from collections.abc import Collection, Iterator, Sequence
 
@@ -12,9 +12,9 @@ from failover.planner.what_if.unmoved_names import UnmovedName
 def left_undone(
     policy: Policy, controllers: Sequence[LivingController], lost: Collection[ClusterName]
 ) -> Iterator[UnmovedName]:
-    """For each application of the lost clusters, why the next leader would not move it, or might not.
+    """Yields, for each application in the lost clusters, why the next leader would not or might not move it.
 
-    Nothing for a fleet with one controller, or if the acting one outlasts the loss.
+    Yields nothing if the fleet has one controller, or if the leader survives the loss.
     """
     left = {entry.region for entry in policy.fleet.clusters if entry.name not in lost}
     gone = set(policy.fleet.regions()) - left
@@ -38,7 +38,7 @@ def left_undone(
 
 
 def _heirs(standbys: Sequence[LivingController]) -> list[LivingController]:
-    """Those that may end up leading: the others yield to one that reaches more zones."""
+    """Returns the standby controllers that may end up leading. A controller steps down for another that can use more DNS zones."""
     return [
         one
         for one in standbys
@@ -49,9 +49,9 @@ def _heirs(standbys: Sequence[LivingController]) -> list[LivingController]:
 def _hindrance(
     heir: LivingController, leader: LivingController, application: Application, lost: Collection[ClusterName]
 ) -> tuple[str, bool] | None:
-    """A sentence, and whether the application would certainly not be moved by this controller.
+    """Returns (why this controller might not move the application, whether that is certain), or None.
 
-    What the leader lacks as well is no matter of the succession: the planner counts it for every loss.
+    Access that the leader also lacks is ignored here, because the planner counts that for every loss.
     """
     own = {one.target for one in heir.lacks if one not in leader.lacks} - {
         one.target for one in leader.lacks if one.plain

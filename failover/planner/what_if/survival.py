@@ -59,14 +59,13 @@ class Short:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LossOutcome:
-    """Result of losing one domain, or a pair.
+    """The result of losing one domain, or a pair.
 
-    `lost`, `replaced`, `waiting`, `unplaced`, `shed`: replicas. `waiting`: single writers for which there is room,
-    and which only a person moves. `tightest`: the resource with the least headroom
-    afterwards; `headroom_percent`: of it. `short`: workloads that end with fewer replicas. `waits`: applications that
-    wait for a person. `unseen`: lost clusters without a recent inventory, which may run more than is counted.
-    `broken`: applications whose `survives` promise fails; `unshown`: those whose promise cannot be checked because of
-    `unseen`. `witnessed`: enough vantages would see this loss.
+    `lost`, `replaced`, `waiting`, `unplaced` and `shed` count replicas. `waiting`: single writers that fit elsewhere but that
+    only a person moves. `tightest`: the resource with the least headroom afterwards, which is `headroom_percent`. `short`:
+    workloads that end with fewer replicas. `waits`: applications that wait for a person. `unseen`: lost clusters without a
+    recent inventory, which may run more than is counted. `broken`: applications that miss their `survives` objective;
+    `unshown`: those that cannot be checked because of `unseen`. `witnessed`: enough vantages would see this loss.
     """
 
     domains: tuple[Domain, ...]
@@ -93,9 +92,9 @@ class LossOutcome:
     uncertain: tuple[str, ...] = ()
     """Why replicas that were counted as placed may find no node."""
     clients: ClientShares = field(default_factory=dict)
-    """Only if asked for."""
+    """Each cluster's share of the clients after the loss. Filled only on request."""
     broken_by_checks: tuple[ApplicationName, ...] = ()
-    """Those of `broken` whose promise would hold if every check passed."""
+    """The applications in `broken` that would meet their objective if every check passed."""
 
     @property
     def survives(self) -> bool | None:
@@ -109,7 +108,7 @@ class LossOutcome:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Idle:
-    """A workload that has no replica in any cluster. `promised`: its application promises to survive a loss."""
+    """A workload that has no replica in any cluster. `promised`: its application has a `survives` objective."""
 
     application: ApplicationName
     workload: WorkloadRef
@@ -130,7 +129,7 @@ class Survivability:
 
     @property
     def broken(self) -> tuple[tuple[ApplicationName, Domain], ...]:
-        """Every `survives` promise that fails, with the domain whose loss breaks it."""
+        """Each application that misses its `survives` objective, with the domain whose loss it would not survive."""
         return tuple((name, item.domains[0]) for item in self.outcomes for name in item.broken)
 
     @property
@@ -140,7 +139,7 @@ class Survivability:
 
     @property
     def unshown(self) -> tuple[tuple[ApplicationName, Domain], ...]:
-        """Every `survives` promise that cannot be checked, with the domain concerned."""
+        """Each application whose `survives` objective cannot be checked, with the domain concerned."""
         return tuple((name, item.domains[0]) for item in self.outcomes for name in item.unshown)
 
 
@@ -153,10 +152,10 @@ def survivability(
     clients: bool = False,
     controllers: Sequence[LivingController] = (),
 ) -> Survivability:
-    """Simulate the loss of each of these domains, by default all. `pairs`: also of every two domains of one kind.
+    """Simulates the loss of each of these domains, by default all. `pairs`: also of every two domains of one kind.
 
-    `controllers`: the loss of the acting one's region is survived only if its successor could act.
-    `clients`: also work out each cluster's share of the clients afterwards.
+    `controllers`: the loss of the leader's region is survived only if the next leader could act. `clients`: also work out each
+    cluster's share of the clients afterwards.
     """
     nothing = PlanRequest(
         run_kind=RunKind.EVACUATION,
@@ -240,7 +239,9 @@ def _survivability(
 def _with_names(
     fleet: FleetView, outcome: LossOutcome, controllers: Sequence[LivingController]
 ) -> LossOutcome:
-    """The outcome with the names that might not be moved, the databases that lose their writer, and the promises that these break or put in doubt."""
+    """Adds the DNS names that might not move, the databases that lose their writer, and the objectives that these break or make
+    uncertain.
+    """
     lost = {entry.name for domain in outcome.domains for entry in fleet.policy.fleet.clusters_in(domain)}
     whole = any(domain.kind in (DomainKind.PROVIDER, DomainKind.REGION) for domain in outcome.domains)
     names = (*unmoved_names(fleet, lost, whole_region=whole), *left_undone(fleet.policy, controllers, lost))
@@ -280,7 +281,7 @@ def _sent_to_unable(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable
 
 
 def _unsized(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
-    """Workloads with replicas there of which nothing tells how much room they need."""
+    """Yields a warning for each workload in the lost clusters whose resource requests are unknown."""
     for application in fleet.policy.applications:
         for one in (
             one for one in application.workloads if one.requests is None and one.ref.api.group != "apps"
@@ -407,7 +408,7 @@ def _waits(
 def _waiting(
     found: joint.Survival, waits: frozenset[ApplicationName], cases: Mapping[str, PlacementRequest]
 ) -> int:
-    """Lost single writers for which there is room."""
+    """Counts the lost single-writer replicas that would fit elsewhere."""
     missing = dict(found.victims)
     return sum(
         max(0, lost - missing.get(key, 0))
@@ -425,8 +426,8 @@ def _unseen(fleet: FleetView, sites: frozenset[ClusterName]) -> tuple[ClusterNam
 def _may_be_harmed(
     fleet: FleetView, application: Application, sites: frozenset[ClusterName], unseen: frozenset[ClusterName]
 ) -> bool:
-    """Replicas missing from the inventory could belong to this application, take the room that its lost replicas
-    need, or make it shed replicas.
+    """Whether replicas missing from the inventory could belong to this application, take capacity that it needs, or make it shed
+    replicas.
     """
     if not unseen:
         return False
@@ -439,7 +440,7 @@ def _may_be_harmed(
 
 
 def promises(application: Application, domains: tuple[Domain, ...]) -> bool:
-    """The application promises to survive this loss: one domain, of the kind in `survives` or a smaller one."""
+    """Whether the application's `survives` objective covers this loss: one domain, of that kind or a smaller one."""
     if application.survives is None or len(domains) != 1:
         return False
     levels = list(DomainKind)

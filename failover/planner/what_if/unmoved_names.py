@@ -20,12 +20,12 @@ from failover.planner.records.record_changes import (
 )
 
 API_REGIONS = {"route53": "us-east-1"}
-"""The region without which a provider takes no changes."""
+"""The region that hosts each DNS provider's API. Without that region, the provider accepts no changes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnmovedName:
-    """`certain`: its clients would not be served. Otherwise it is unknown."""
+    """A reason why an application's traffic may not move. `certain`: clients would fail; otherwise the outcome is unknown."""
 
     application: ApplicationName
     sentence: str
@@ -35,7 +35,9 @@ class UnmovedName:
 def unmoved_names(
     fleet: FleetView, lost: Collection[ClusterName], *, whole_region: bool
 ) -> Iterator[UnmovedName]:
-    """`whole_region`: the loss takes at least one region, with all that a cloud runs there."""
+    """Yields why DNS names may keep pointing to `lost` clusters. `whole_region`: the loss includes a region with all its cloud
+    services.
+    """
     for application in fleet.policy.applications:
         for name in (one for one in application.dns if any(cluster in lost for cluster in one.clusters)):
             found = partial(UnmovedName, application=application.name)
@@ -59,7 +61,7 @@ def unmoved_names(
 
 
 def _able(fleet: FleetView, name: DNSName) -> list[ClusterName]:
-    """Its clusters, without those whose member at a switch cannot serve."""
+    """Returns the DNS name's clusters, except those whose load balancer pool or routing control cannot serve."""
     held = current_set(fleet, name)
     members = held.members if held is not None and held.routing is Routing.SWITCHED else ()
     unable = {one.value for one in members if not one.records[0].weight}
@@ -94,7 +96,9 @@ def _member(held: RecordSet, cluster: ClusterName) -> Member | None:
 
 
 def _lies_in(fleet: FleetView, cluster: ClusterName, member: Member | None, region: str) -> bool:
-    """By the name of its region, by a label, by its latency region, or by the host name of its load balancer."""
+    """Whether the cluster is in this cloud region, by its region name, a label, its latency region or its load balancer's host
+    name.
+    """
     entry, records = fleet.entries[cluster], member.records if member else ()
     names = (entry.region, *(value for _, value in entry.labels), *(one.region for one in records))
     hosts = (entry.hostname, *(target for one in records for target in one.targets))

@@ -1,8 +1,7 @@
-"""Which vantages would see the loss of a region now.
+"""Works out which vantages (probe locations) would see the loss of a region now.
 
-A quorum of the configured vantages must see it, and only those outside the region count (I3). A vantage that is cordoned, silent,
-or cut off still counts among the configured ones. The number of votes needed does not drop, so a few such vantages make a loss
-invisible.
+A quorum of the configured vantages must see the loss, and only vantages outside the region count (I3). Cordoned, silent or
+cut-off vantages are `blind` but do not lower the quorum, so a few of them make a loss undetectable.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -31,19 +30,21 @@ class Witnesses:
 
     @property
     def enough(self) -> bool:
-        """They could confirm the region's loss."""
+        """Whether enough vantages see the region to confirm its loss."""
         return len(self.seeing) >= self.quorum
 
     @property
     def none_to_spare(self) -> bool:
-        """They could, but not with one of them away."""
+        """Whether exactly a quorum sees the region, so that one more failed vantage would make its loss undetectable."""
         return len(self.seeing) == self.quorum
 
 
 def blind_vantages(
     fleet: Fleet, judgement: Judgement, cordoned: Collection[VantageName], now: Now
 ) -> BlindVantages:
-    """By the votes behind the latest verdicts. A vantage is assumed to see a region unless there is evidence that it does not."""
+    """Returns the vantages that cannot see each region, by the latest votes. Without evidence, a vantage is assumed to see a
+    region.
+    """
     away = dict.fromkeys(judgement.suspect_vantages, "distrusts itself") | dict.fromkeys(cordoned, CORDONED)
     found: dict[RegionName, dict[VantageName, str]] = {region: {} for region in fleet.regions()}
     if judgement.warm_up is None:
@@ -73,7 +74,7 @@ def _by_votes(
 
 
 def _sees(view: VoteView, oldest_mono: float) -> bool:
-    """It votes, or has a recent result and only waits for the next ones."""
+    """Whether the vantage votes, or has a recent probe result and is only waiting for more."""
     recent = view.measured_mono is not None and view.measured_mono >= oldest_mono
     return recent or view.vote is not Vote.UNKNOWN
 
@@ -93,7 +94,7 @@ def witnesses_of(
 
 
 def witnesses_by_region(fleet: Fleet, blind: BlindVantages) -> tuple[Witnesses, ...]:
-    """For every region of the fleet; nothing for a fleet without vantages."""
+    """Returns the witnesses of every region, or nothing for a fleet without vantages."""
     if not fleet.vantages:
         return ()
     return tuple(witnesses_of(fleet, region, blind) for region in fleet.regions())
@@ -119,7 +120,7 @@ def loss_is_seen(fleet: Fleet, regions: Collection[RegionName], blind: BlindVant
 
 
 def unseen_losses(found: Iterable[Witnesses]) -> tuple[str, ...]:
-    """`the loss of north could not be seen: …`, one sentence for all regions with the same reason."""
+    """Returns messages such as `the loss of north could not be seen: ...`, one for all regions with the same reason."""
     groups: dict[tuple[object, ...], list[Witnesses]] = {}
     for item in found:
         if not item.enough:
