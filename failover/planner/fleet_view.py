@@ -34,15 +34,16 @@ T = TypeVar("T")
 class FleetView:
     """Snapshot, policy and request of one plan, with indexes. Built by `view_fleet`, never changed.
 
-    `creations`: objects that clusters lack and could get; their workloads are among `states`, with 0 replicas.
-    `has_waiting_replicas`: False only if no inventory shows a replica that is not ready.
-    `behind_probe`: running workloads whose Service the cluster's own probe asks. Without their pods it would look down.
-    `standby`: the true states of webhook servers in standby clusters, which `states` shows as empty. `residents`: all workloads
-    that webhooks need. `keep_one`: running workloads that a rebalancing must not empty: those behind a probe, and residents.
-    `spares`: replicas of ours that no open move needs. `outside_windows`: the applications as they rest: without a time
-    window, and beside the writer that their database has at rest.
-    `unable`: clusters that count as unable to serve an application; only `survivability` names any.
-    `overrides_used`: rules that would have refused something and that a person overrode; filled while the plan is made.
+    `creations`: objects that clusters lack and could get; their workloads are in `states`, with 0 replicas.
+    `has_waiting_replicas`: False only if no inventory shows an unready replica. `behind_probe`: running workloads that answer
+    the cluster's own probe; without them the cluster would look down. `standby`: the true states of webhook servers in standby
+    clusters, which `states` shows as empty. `residents`: all workloads that webhooks need. `keep_one`: running workloads that a
+    rebalance must not empty: those behind a probe, and residents.
+
+    `spares`: replicas that failover added and no move still needs. `outside_windows`: the applications at their baseline,
+    without a time window and beside their database's baseline writer. `unable`: clusters that count as unable to serve an
+    application; only `survivability` sets any. `overrides_used`: rules whose refusals a person overrode; filled during
+    planning.
     """
 
     snapshot: Snapshot
@@ -76,7 +77,7 @@ class FleetView:
     _derived: dict[tuple[object, ApplicationName], Any] = field(default_factory=dict, init=False)
 
     def once(self, derive: "Callable[[FleetView, Application], T]", application: Application) -> T:
-        """The value of a function of this view and an application. It is computed at the first call."""
+        """Return `derive(self, application)`, cached after the first call."""
         key = (derive, application.name)
         if key not in self._derived:
             self._derived[key] = derive(self, application)
@@ -87,7 +88,9 @@ class FleetView:
         return self.outside_windows.get(application.name, application)
 
     def overridden(self, refusal: Refusal) -> bool:
-        """Whether a person overrode the refusal by name. Ask only for a refusal that would stand otherwise."""
+        """Whether a person overrode the refusal by name. This records the override as used, so call it only for a refusal that
+        applies.
+        """
         if not refusal.overridable or refusal.code not in self.request.overrides:
             return False
         self.overrides_used.add(refusal.code)
@@ -151,12 +154,14 @@ class FleetView:
 
     @property
     def returns(self) -> bool:
-        """Whether its sources get their applications back."""
+        """Whether the plan is a failback, so that applications return to the `sources`."""
         return self.request.run_kind is RunKind.FAILBACK
 
     @property
     def may_shed(self) -> bool:
-        """Only an unplanned loss may take replicas from later tiers, once it is confirmed; planned moves wait for room."""
+        """Whether the plan may take replicas from later tiers. Only a confirmed loss allows that; planned moves wait for free
+        capacity.
+        """
         return self.unplanned and self.request.run_kind is not RunKind.PREPARATION
 
     def inventory_age_s(self, cluster: ClusterName) -> float | None:
@@ -170,13 +175,13 @@ class FleetView:
         return age is not None and age <= self.policy.fleet.timing.inventory_max_age_s
 
     def carries(self, cluster: ClusterName) -> bool:
-        """Its replicas count as kept: it is no source, and not known to have stopped serving."""
+        """Whether the cluster's replicas count as staying: it is not a source, and is not known to have stopped serving."""
         return cluster not in self.sources and not self.kind(cluster).no_longer_serves
 
     def credited(self, cluster: ClusterName) -> bool:
-        """Its ready replicas count: it serves, and its inventory is recent.
+        """Whether the cluster's ready replicas count as capacity: it is not a source, it serves, and its inventory is recent.
 
-        After a loss the last inventory counts as well: the API server does not answer, but clients are served there.
+        After a loss an old inventory also counts, because a cluster can serve clients while its API server does not answer.
         """
         return (
             cluster not in self.sources and self.serves(cluster) and (self.unplanned or self.fresh(cluster))
@@ -202,7 +207,7 @@ class FleetView:
         return seen.workload(workload) if seen is not None else None
 
     def spare(self, cluster: ClusterName, workload: WorkloadRef) -> int:
-        """Replicas of ours there that no open move needs, such as those that were started on suspicion."""
+        """Return the replicas that failover added there and that no move still needs, for example after pre-scaling."""
         found = self.spares.get((cluster, workload))
         return found.replicas if found is not None else 0
 
@@ -355,7 +360,10 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
 def _with_writers(
     snapshot: Snapshot, policy: Policy, request: PlanRequest, decisions: Mapping[DatabaseName, Decision]
 ) -> tuple[Policy, dict[ApplicationName, Application]]:
-    """The policy with the writers after the plan, and the applications that rest otherwise. A move away changes no resting place."""
+    """Return the policy for the writers after the plan, and the baseline form of applications with a time window or a database.
+
+    An evacuation or a drain does not change the baseline.
+    """
     windows, resting = dict(snapshot.windows), policy
     if decisions:
         standbys = Standbys.NONE if request.sources else Standbys.ANY

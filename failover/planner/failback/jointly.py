@@ -1,4 +1,4 @@
-"""Plans the failback or the `sync` of several applications together, so that none holds the room of another."""
+"""Plans the failback or the `sync` of several applications together, so that none blocks capacity ("room") that another needs."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -21,7 +21,7 @@ from failover.planner.target.target import Target, as_it_runs
 def plan_returns(
     fleet: FleetView, applications: Iterable[Application], room: Room | None = None
 ) -> list[ApplicationSteps]:
-    """One part for each application, in their order. Earlier tiers get the free room first."""
+    """Return one part of the plan for each application, in the given order. Earlier tiers get the free capacity first."""
     room, applications = room or Room(fleet), list(applications)
     found = {
         one.name: plan_failback(fleet, one, room) for one in sorted(applications, key=lambda one: one.tier)
@@ -38,7 +38,10 @@ def plan_returns(
 def _with_regained(
     part: ApplicationSteps, regained: Sequence[Shed], withheld: Collection[ClusterName]
 ) -> ApplicationSteps:
-    """Replicas that get the room of another application's substitutes have a place. They start too late for the plan's clients."""
+    """Count replicas as placed if they get the capacity of another application's replacement replicas.
+
+    These replicas start after the plan has moved the clients, so their cluster may need a later `sync` to get traffic.
+    """
     plan = part.plan
     placed = min(
         plan.unplaced, sum(row.after - row.before for row in regained if row.owner == plan.application)
@@ -61,7 +64,10 @@ def _with_regained(
 def _first_to_give_way(
     fleet: FleetView, returns: Sequence[Return]
 ) -> tuple[Application, frozenset[ClusterName]] | None:
-    """Where applications wait for the room of each other's substitutes: the one of the last tier, and the clusters to leave."""
+    """Break a deadlock in which applications wait for the capacity of each other's replacement replicas.
+
+    Returns the lowest-priority application and the clusters in which it must scale down, or None.
+    """
     for one in sorted(returns, key=lambda one: -one.application.tier):
         if one.part.plan.left_out or any(isinstance(step, ScaleStep) for step in one.part.steps):
             continue
@@ -81,7 +87,9 @@ def _first_to_give_way(
 
 
 def _waiting_for_room(fleet: FleetView, returns: Sequence[Return]) -> Iterator[tuple[Application, Target]]:
-    """The workloads that have fewer replicas in a cluster than rest there, also of applications outside the plan. Earlier tiers first."""
+    """Yield the workloads of applications that are below their baseline in some cluster, even outside the plan. Earlier tiers come
+    first.
+    """
     planned = {one.application.name: one.targets for one in returns if one.part.plan.left_out is None}
     busy = {name for name, _ in fleet.snapshot.busy}
     short = {
@@ -101,7 +109,9 @@ def _waiting_for_room(fleet: FleetView, returns: Sequence[Return]) -> Iterator[t
 def _handing_over(
     fleet: FleetView, giver: Return, waiting: Sequence[tuple[Application, Target]], room: Room
 ) -> ApplicationSteps:
-    """The part, with steps by which other workloads take the room that its substitutes leave. They come last."""
+    """Return the giver's part, plus final steps that scale other workloads up into the capacity that its replacement replicas
+    free.
+    """
     part = giver.part
     leaving = [one for target in giver.targets.values() for one in changes_of(fleet, target) if one.added < 0]
     if part.plan.left_out is not None or not leaving or not waiting:

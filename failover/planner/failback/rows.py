@@ -1,4 +1,4 @@
-"""Describes a target in a plan: its rows, its notes, and the capacity that it leaves."""
+"""Builds the rows, notes, refusals and capacity totals that describe a workload's target replicas in a failback or `sync` plan."""
 
 from collections.abc import Iterator
 
@@ -47,7 +47,7 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
 
 
 def notes_of(fleet: FleetView, application: Application, target: Target) -> Iterator[str]:
-    """Says where the workload does not reach its resting replicas, and what a person should know before it does."""
+    """Yield notes on where the workload will not return to its baseline replicas, and warnings to read before it returns."""
     ref, changes = target.ref, {one.cluster: one for one in changes_of(fleet, target)}
     for cluster, goal in target.goal.items():
         state, row = fleet.state(cluster, ref), target.replicas.at(cluster)
@@ -89,7 +89,7 @@ def _lowered_baseline(
 
 
 def overloaded_home(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
-    """Refuses to send its usual share of the clients to a cluster whose baseline alone was lowered far."""
+    """Refuse to return a cluster's usual share of clients if its baseline was sharply lowered compared with the other clusters."""
     for target in (
         one for one in targets.values() if application.dns and not (one.single or application.beside)
     ):

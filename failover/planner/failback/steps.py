@@ -18,7 +18,10 @@ from failover.planner.together.groups import groups_of, published_in, wanted
 def failback_steps(
     fleet: FleetView, application: Application, targets: Targets, renewal: Renewal, ramp: Ramp
 ) -> tuple[Step, ...]:
-    """Substitutes shrink after the last old TTL. The clients of a failback wait for no cluster that has clients already."""
+    """Return one application's steps. Replacement replicas are removed after the last old TTL.
+
+    In a failback, the DNS changes do not wait for clusters that already have clients.
+    """
     build, after = Builder(application=application.name), replicas_after(fleet, targets)
     replicated, singles = (
         [target for target in targets.values() if target.single is single] for single in (False, True)

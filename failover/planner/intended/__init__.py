@@ -1,1 +1,3 @@
-"""The intended state of an application, and its differences from the observed one. Plans aim at it, and `status` reports on it."""
+"""Computes an application's desired ("intended") state and its drift ("differences"). Plans aim at that state, and `status`
+reports the drift.
+"""

@@ -1,4 +1,4 @@
-"""A fact in which the fleet departs from the intended state."""
+"""Defines `Difference`: one instance of drift from the desired state."""
 
 from dataclasses import dataclass
 
@@ -7,7 +7,7 @@ from failover.model.ids import ApplicationName, ClusterName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Difference:
-    """`command` ends it. `failing`: clusters that get clients and do not serve them."""
+    """One instance of drift. `command` corrects it. `failing`: clusters that get clients and do not serve them."""
 
     code: str
     subject: str

@@ -1,4 +1,6 @@
-"""Compares the intended state of each application with the observed one. A part that cannot be read is unknown, and no difference."""
+"""Finds drift by comparing each application's desired state with the observed state. Anything unreadable is unknown, and is not
+drift.
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -51,13 +53,13 @@ from failover.planner.together.groups import runs_in_each, wanted
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Intended:
-    """The intended state of one application. `version`: "" without manifests. `names`: only those whose zone could be read."""
+    """The desired state of one application. `version`: "" without manifests. `names`: only DNS names whose zone could be read."""
 
     clusters: tuple[ClusterName, ...]
     version: str
     replicas: Mapping[WorkloadRef, int]
     own: Mapping[ClusterName, int]
-    """The replicas of each cluster while no move is open, without those of workloads that run in each."""
+    """The baseline replicas of each cluster, excluding workloads with `replicas: each`."""
     target: Mapping[ClusterName, int]
     """The replicas that each cluster should have now. Clusters that should serve no client have none."""
     starved: tuple[Starved, ...]
@@ -75,7 +77,9 @@ class Intended:
 def compare(
     snapshot: Snapshot, policy: Policy
 ) -> dict[ApplicationName, tuple[Intended, tuple[Difference, ...]]]:
-    """The intended state and the differences of each application. While a run changes one, only failing clients and second writers count."""
+    """Return the desired state and the drift of each application. While a run changes an application, only failing clients and
+    second writers count.
+    """
     domain = Domain(kind=DomainKind.FLEET, name=policy.fleet.name)
     fleet = view_fleet(
         snapshot, policy, PlanRequest(run_kind=RunKind.SYNC, domain=domain, sources=(), by_person=True)
@@ -202,7 +206,7 @@ def _not_deployed(application: Application) -> Difference:
 def _of_missing_workloads(
     fleet: FleetView, application: Application, others: Sequence[Difference]
 ) -> list[Difference]:
-    """A workload of the manifests is left out if another difference says that clusters lack objects of their version."""
+    """Report workloads that exist in no cluster, except those from manifests if `old-version` drift is already reported."""
     name, told = application.name, any(one.code == "old-version" for one in others)
     read_since_deploy = partial(is_known, fleet, application)
     missing = [
@@ -229,7 +233,9 @@ def _of_missing_workloads(
 
 
 def _left_behind(fleet: FleetView, application: Application) -> Iterator[Difference]:
-    """Only a person's command deletes objects (I36), so no sync ends this."""
+    """Report workloads in clusters that have left the placement. `sync` cannot fix this, because only a person's command deletes
+    objects (I36).
+    """
     name, placed = application.name, set(placed_in(application))
     for cluster in fleet.entries if name in fleet.releases else ():
         if cluster not in placed and (cluster, name) in fleet.snapshot.hosting:

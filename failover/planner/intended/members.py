@@ -1,4 +1,7 @@
-"""The intended weights of a name whose weights are its owner's: members rest as the owner set them, unless their cluster is away."""
+"""Computes the desired weights of routing records ("members") whose weights somebody else has chosen.
+
+A record keeps the baseline weight that its owner set, unless the application was moved away from its cluster.
+"""
 
 from collections.abc import Collection
 
@@ -41,7 +44,10 @@ def intended_set(
     duties: Duties,
     may_leave: Collection[ClusterName] | None = None,
 ) -> RecordSet:
-    """Values of no cluster stay, and the last ones stay until a cluster can serve. `may_leave`: see `intended_values`."""
+    """Return the record set with its desired weights. `may_leave`: see `intended_values`.
+
+    Values that belong to no cluster stay. The last active values stay until some cluster can serve.
+    """
     own = cluster_values(fleet, held)
     usual = usual_weight(held, own)
 
@@ -126,7 +132,10 @@ def switched_on(fleet: FleetView, application: Application, held: RecordSet, dut
 def switched_off_again(
     fleet: FleetView, application: Application, held: RecordSet, duties: Duties
 ) -> RecordSet:
-    """The record set without what `switched_on` finds, and with the standbys that were raised; as it is if nothing would serve."""
+    """Return the record set with the values from `switched_on` turned off again, and raised standby weights kept or restored.
+
+    Return the set unchanged if nothing would serve afterwards.
+    """
     on = switched_on(fleet, application, held, duties)
     if not on:
         return held

@@ -76,7 +76,9 @@ def _with_reason(fleet: FleetView, application: Application, part: ApplicationSt
 
 
 def doubts_after_loss(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[UnmovedName]:
-    """Nothing tells what runs in place of a missing workload, so it is unknown whether its application survives."""
+    """Yield the applications whose survival of this loss is unknown, because a listed workload is missing and its successor is
+    unknown.
+    """
     for application in fleet.policy.applications:
         missing = fleet.once(missing_workloads, application)
         if any(rule.cluster in lost for one in missing for rule in one.placement):

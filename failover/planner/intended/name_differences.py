@@ -1,4 +1,4 @@
-"""Compares DNS names with their intended content: where they send clients, and which members are switched."""
+"""Finds DNS drift: DNS names that send clients to the wrong clusters, and routing records that are wrongly on or off."""
 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -26,7 +26,7 @@ from failover.planner.together.groups import scales_to_zero
 
 @dataclass(frozen=True, slots=True)
 class _Name:
-    """One name of an application, with the duties of its clusters."""
+    """One DNS name of an application. `duties`: whether each of its clusters should get clients."""
 
     fleet: FleetView
     application: Application
@@ -59,7 +59,10 @@ def of_name(
     duties: Duties,
     emptied: Collection[ClusterName],
 ) -> Iterator[Difference]:
-    """`goal`: the values that its clients should get. `emptied`: clusters whose replicas a `sync` would remove, so no name lacks them."""
+    """Yield the drift of one DNS name. `goal`: the values that clients should get.
+
+    `emptied`: clusters that a `sync` would scale to zero, so their absence from DNS is not drift.
+    """
     one, held = _Name(fleet, application, name, duties), current_set(fleet, name)
     current = values_of(name, held)
     if refusal := unwritable(fleet, application.name, name):
@@ -135,7 +138,7 @@ def _dead_address(one: _Name, current: frozenset[str], goal: frozenset[str]) -> 
 
 
 def _beside_a_copy(one: _Name, current: frozenset[str]) -> Iterator[Difference]:
-    """The writer has moved without the application, whose writes then fail."""
+    """Report a `beside` application whose clients go to a region that the writer has left, so that their writes fail."""
     fleet, application = one.fleet, one.application
     decision = fleet.decisions.get(application.beside) if application.beside is not None else None
     if decision is None or any(name == application.name for name, _ in fleet.snapshot.busy):
@@ -152,7 +155,9 @@ def _beside_a_copy(one: _Name, current: frozenset[str]) -> Iterator[Difference]:
 
 
 def _left_switched(one: _Name, held: RecordSet) -> list[str]:
-    """Standbys that are still raised, secondaries that are still off, and members that only the zone's memory has switched."""
+    """Return standby records whose weight is still raised, secondaries that are still off, and records with an outdated stored
+    baseline.
+    """
     goal = intended_set(one.fleet, one.application, one.name, held, one.duties)
     standbys = filter(held.is_standby, held.values)
     outdated = {found.value for found in held.resting if found.overwritten} - {
@@ -200,7 +205,7 @@ def _is_forwarded(fleet: FleetView, application: Application, cluster: ClusterNa
 
 
 def of_former_names(fleet: FleetView, application: Application) -> Iterator[Difference]:
-    """Names of ours that this application no longer lists. No run may change them (I14)."""
+    """Report managed DNS names that this application no longer lists. No run may change them (I14)."""
     own = {(one.zone, absolute_name(one.name), one.record_type.value) for one in application.dns}
     former = [
         (zone, owner, name, kind)
@@ -212,7 +217,7 @@ def of_former_names(fleet: FleetView, application: Application) -> Iterator[Diff
 
 
 def of_departed_applications(snapshot: Snapshot, policy: Policy) -> Iterator[Difference]:
-    """Names of ours whose application has left the policy. They stay watched until a person releases them."""
+    """Report managed DNS names whose application has left the policy. They stay watched until a person releases them."""
     known = {one.name for one in policy.applications}
     departed = [one for one in snapshot.owned if one[1] not in known]
     if not departed or not (dropped := dropped_names(policy, departed)):
@@ -253,7 +258,9 @@ def _of_dropped_name(fleet: FleetView, key: NameKey, owner: ApplicationName) -> 
 
 
 def _of_former_members(owner: ApplicationName, key: NameKey, held: RecordSet) -> Iterator[Difference]:
-    """A steered name is its owner's again once it has left the policy, unless members are still switched."""
+    """Report a steered DNS name that left the policy while failover's weights were still in effect. Otherwise it simply returns to
+    its owner.
+    """
     if switched := [one.value for one in held.resting if not one.overwritten]:
         yield Difference(
             code="name-dropped",

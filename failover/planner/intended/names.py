@@ -1,4 +1,7 @@
-"""The intended content of DNS names: which clusters should get an application's clients."""
+"""Computes the desired content of DNS names: which clusters should get an application's clients.
+
+The answer for one cluster is its `Duty`. `TORN` means that the cluster runs only some of the application's workloads.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -23,7 +26,7 @@ class Duty(Enum):
 
     SERVES = "serves"
     EITHER = "either"
-    """It is neither added to a name nor removed: its state is unknown, or somebody has a reason."""
+    """The cluster is neither added to DNS nor removed: its state is unknown, or may be deliberate."""
     EMPTY = "runs no replica of"
     UNREADY = "has no ready replica of"
     TORN = "lacks a part of"
@@ -37,7 +40,9 @@ class Duty(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AfterPlan:
-    """The changes of a plan. `replicas`: afterwards. `returning`: clusters whose move it closes. `renewed`: those that get the version."""
+    """A plan's effects. `replicas`: the counts afterwards. `returning`: clusters that fail back. `renewed`: clusters that get the
+    desired version.
+    """
 
     replicas: ReplicaCounts = field(default_factory=dict)
     returning: Collection[ClusterName] = ()
@@ -158,7 +163,9 @@ def _by_replicas(
     needed: Collection[WorkloadRef],
     outlook: AfterPlan,
 ) -> Duty:
-    """A plan waits for the replicas that it adds or renews, so they count as ready."""
+    """Return a cluster's duty by its replicas alone. Replicas that a plan adds or updates count as ready, because the run waits
+    for them.
+    """
     if not application.workloads:
         return (
             Duty.EITHER if application.awaits_team_push and cluster not in outlook.returning else Duty.SERVES
@@ -190,7 +197,9 @@ def _by_replicas(
 
 
 def _is_ready_somewhere(fleet: FleetView, application: Application, ref: WorkloadRef) -> bool:
-    """A part that fails in every cluster keeps none of them from its clients."""
+    """Whether any remaining cluster has a ready replica. A workload that fails everywhere is no reason to take a cluster out of
+    DNS.
+    """
     return any(
         (state := fleet.state(name, ref)) and state.ready
         for name in application.clusters
@@ -219,9 +228,10 @@ def should_leave(name: DNSName, duties: Duties, cluster: ClusterName) -> bool:
 def intended_values(
     fleet: FleetView, name: DNSName, duties: Duties, may_leave: Collection[ClusterName] | None = None
 ) -> frozenset[str]:
-    """The values that a name should hold. Those of no cluster stay, and the last ones stay until a cluster can serve.
+    """Return the values that a DNS name should hold. Values that belong to no cluster stay, and the last values stay until some
+    cluster can serve.
 
-    `may_leave`: the only clusters that a plan may take out, apart from a name that publishes one cluster; None for all.
+    `may_leave`: the only clusters that a plan may remove, unless the name publishes a single cluster; None for all.
     """
     current = values_of(name, current_set(fleet, name))
 
