@@ -1,4 +1,6 @@
-"""A policy as it is pushed and stored: the text of its files, and its rendered manifests without the values of Secrets."""
+"""Builds the bundle in which a policy is pushed and stored: the text of its files, and its rendered manifests without Secret
+values.
+"""
 
 import json
 import os
@@ -29,12 +31,12 @@ _MARK = re.compile(rf'(?<="{ANNOTATION}":")[0-9a-f]+')
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bundle:
-    """`files`: by their relative paths."""
+    """A pushed policy. `files` maps each relative path to the file's text."""
 
     files: Mapping[str, str]
     manifests: tuple[Manifests, ...] = ()
     teams: tuple[TeamPush, ...] = later(())
-    """The teams' pushes on top of it. They are sent and stored apart from the platform's bundle."""
+    """The teams' pushes, which apply on top of the platform's bundle and are sent and stored separately."""
 
 
 def bundle_of(result: LoadResult, directory: Path, key: bytes) -> Bundle:
@@ -57,7 +59,7 @@ def bundle_of(result: LoadResult, directory: Path, key: bytes) -> Bundle:
 
 
 def _for_bundle(manifest: Manifest, key: bytes) -> Manifest:
-    """Its place is a path of one machine, and would make two checkouts differ."""
+    """Returns the manifest without Secret values, and without its local path, which would make two checkouts differ."""
     if not manifest.secret or manifest.withheld:
         return replace(manifest, place="")
     return replace(
@@ -66,7 +68,7 @@ def _for_bundle(manifest: Manifest, key: bytes) -> Manifest:
 
 
 def secrets_in(policy: Policy, manifests: Iterable[Manifests]) -> Iterator[str]:
-    """Every viewer can read a bundle, so its files must hold no secret."""
+    """Yields a message for each secret found in the policy files. Every viewer can read a bundle, so the files must hold none."""
     for notifier in policy.notifiers:
         if notifier.url and (notifier.type in ("slack", "apprise") or "@" in notifier.url.split("/")[2]):
             yield f"the `url` of notifier {notifier.name} is a secret, and every viewer could read it: use `urlFile`"
@@ -77,7 +79,9 @@ def secrets_in(policy: Policy, manifests: Iterable[Manifests]) -> Iterator[str]:
 
 
 def without_secret_marks(bundle: Bundle) -> Bundle:
-    """The bundle without any digest of a Secret. The one in a pod template has no key, so a weak value could be guessed from it."""
+    """Returns the bundle without digests of Secrets. The digest in a pod template is unkeyed, so a weak value could be guessed
+    from it.
+    """
 
     def blank(item: Manifest) -> Manifest:
         if item.withheld:
@@ -101,7 +105,7 @@ def without_secret_marks(bundle: Bundle) -> Bundle:
 
 
 def _documents(text: str) -> list[Any]:
-    """Our own documents of a valid file."""
+    """Returns the failover documents of a valid YAML file, leaving out other kinds."""
     found = (one.data for one in read_text("", text)[0])
     return [
         one

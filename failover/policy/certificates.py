@@ -11,9 +11,9 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----EN
 
 
 def read_certificates(path: str) -> str:
-    """The PEM certificates of a bundle, "" for no path. Vantages are sent them: a key in the same file stays here.
+    """Returns only the PEM certificates of a CA bundle, or "" without a path. Vantages receive the result, so keys are left out.
 
-    Raises LocalFault with a sentence where the file cannot be read or holds no certificate that can be used.
+    Raises LocalFault if the file cannot be read or holds no usable certificate.
     """
     if not path:
         return ""

@@ -79,7 +79,7 @@ VELOCITY = {Profile.BALANCED: 40.0, Profile.FAST: 100.0}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Parsed:
-    """One valid document and where its parts stand. `repaired`: valid without some of its fields; it is checked, no more."""
+    """One valid document with its source positions. `repaired`: valid only without some of its fields, so used for checks only."""
 
     document: Any
     marked: Marked
@@ -159,7 +159,7 @@ def compile_policy(parsed: Sequence[Parsed], workloads: Workloads | None = None)
 
 
 def timing_of(spec: FleetSpec) -> Timing:
-    """The profile's timings with the file's own over them."""
+    """Returns the profile's timings, overridden by those in the Fleet document."""
     timing = FAST if spec.profile == "fast" else Timing()
     own = spec.timing
     names = {
@@ -196,7 +196,7 @@ def timing_of(spec: FleetSpec) -> Timing:
 
 
 def compile_fleet(item: Parsed) -> Fleet:
-    """The tree, flattened to clusters that know their ancestors, in the file's order."""
+    """Flattens the Fleet document into clusters, in file order, each with its provider, region and datacenter."""
     spec: FleetSpec = item.document.spec
     clusters = []
     for provider in spec.providers:
@@ -242,7 +242,7 @@ def compile_fleet(item: Parsed) -> Fleet:
 
 
 def path_of(item: Parsed, text: str) -> str:
-    """Absolute, from the folder of the file that names it; `~` is a home directory (where there is none, lint says so)."""
+    """Makes a path absolute, starting from the document's folder. `~` is expanded; lint reports a missing home directory."""
     if not text:
         return ""
     try:
@@ -400,7 +400,7 @@ def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
 
 
 def _guards(found: list[Parsed], fleet: Fleet) -> GuardSettings:
-    """The limits as written; those of blast radius that are not written follow the number of regions."""
+    """Returns the guard settings. Blast-radius limits that are not set default by the number of regions."""
     usual = GuardSettings.for_regions(len(fleet.regions()))
     velocity = VELOCITY[fleet.timing.profile]
     if not found:
@@ -436,7 +436,7 @@ def _schedule(item: Parsed) -> Schedule:
 
 
 def compile_notifier(item: Parsed) -> Notifier:
-    """Its `severity` becomes all severities from that one up."""
+    """Compiles a Notifier document. `severity` includes all higher severities: `warn` means `warn` and `page`."""
     spec, ladder = item.document.spec, ("none", "page", "warn", "info")
     return Notifier(
         name=item.document.metadata.name,

@@ -26,9 +26,10 @@ NOWHERE = Path("/nonexistent")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Confinement:
-    """`secrets`: the absolute folder from which relative paths start; "" allows no file. `programs`: credential plugins.
+    """The files and programs that a pushed policy may use.
 
-    `by_name`: of a path only its last part counts, and that file lies in `secrets`.
+    `secrets`: the absolute folder from which relative paths start; "" allows no file. `programs`: allowed credential plugins.
+    `by_name`: only a path's last component counts, and is looked up in `secrets`.
     """
 
     secrets: str = ""
@@ -97,7 +98,7 @@ def _malformed(bundle: Bundle) -> Iterator[str]:
 
 
 def _is_sound(item: Manifest) -> bool:
-    """Its bodies are those of the object that it names, and a Secret's hold nothing but a digest."""
+    """Whether the manifest's bodies match its kind and name, and a Secret's body holds only a digest."""
     try:
         if item.secret or item.withheld:
             digest = digest_in(item.body)

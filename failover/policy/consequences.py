@@ -1,4 +1,6 @@
-"""Says what a change of the policy does to the fleet: what loses its protection, and which open moves it touches."""
+"""Lists the consequences of a policy change: what is no longer protected, and which unfinished runs or pending failbacks are
+affected.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
@@ -14,9 +16,10 @@ from failover.model.text import some
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenMove:
-    """A finished move without its failback, or an unfinished `run`.
+    """A finished move that awaits failback, or an unfinished `run`.
 
-    `title`: such as `drain of region/west`. `stand_ins`: the clusters beside its sources in which it has changed or awaits something.
+    `title`: for example `drain of region/west`. `stand_ins`: the clusters, other than the sources, in which the move has
+    changed or waits for something.
     """
 
     title: str
@@ -31,7 +34,7 @@ class OpenMove:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stakes:
-    """All that a change may concern beside the two policies. `owned`: the names of ours."""
+    """The state that a policy change may affect. `owned`: the DNS names managed by failover."""
 
     moves: tuple[OpenMove, ...] = ()
     owned: frozenset[OwnedName] = frozenset()
@@ -39,9 +42,9 @@ class Stakes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Consequence:
-    """`cause`: the part of the policy whose change has it: `application/NAME`, `cluster/NAME` or `zone/NAME`.
+    """One effect of a policy change. `cause`: the changed part, as `application/NAME`, `cluster/NAME` or `zone/NAME`.
 
-    `refusal`: why no push may have this consequence now; None if one may.
+    `refusal`: why a push with this effect is refused now; None if the push is allowed.
     """
 
     code: str
@@ -54,7 +57,7 @@ class Consequence:
 def consequences_of(
     before: Policy, after: Policy, moves: Sequence[OpenMove], owned: Collection[OwnedName]
 ) -> tuple[Consequence, ...]:
-    """Lists the applications, names and clusters that `after` drops from `before`, and the open moves that it touches."""
+    """Lists the applications, DNS names and clusters that `after` drops from `before`, and the `moves` that the change affects."""
     change = _TwoPolicies(before, after, owned)
     lasting = [one for one in moves if one.run or change.could_fail_back(one)]
     return (
@@ -83,7 +86,9 @@ class _TwoPolicies:
             self.owners.setdefault((zone, name, kind), set()).add(owner)
 
     def could_fail_back(self, move: OpenMove) -> bool:
-        """No failback can close a move whose sources or applications have all left the policy, so it binds no change."""
+        """Whether the old policy still has a source and an application of the move. Otherwise the move cannot fail back and
+        restricts no change.
+        """
         return any(one in self.old_clusters for one in move.sources) and any(
             one in self.old_applications for one in move.applications
         )
@@ -93,7 +98,7 @@ class _TwoPolicies:
 
 
 def _marks_of(entry: ClusterEntry) -> frozenset[str]:
-    """All by which the policy tells this cluster from others, in words."""
+    """Returns descriptions of the endpoints and access settings that identify this cluster."""
     access = entry.access
     marks = {f"the endpoint {one}" for one in entry.ipv4}
     marks |= {f"the endpoint {canonical_value(RecordType.AAAA, one)}" for one in entry.ipv6}
@@ -108,9 +113,9 @@ def _marks_of(entry: ClusterEntry) -> frozenset[str]:
 
 
 def _renames(change: _TwoPolicies) -> dict[ClusterName, tuple[ClusterName, list[str]]]:
-    """By each name that disappears: the new name of the same cluster, and the marks that both have.
+    """Maps each renamed cluster's old name to its new name and the endpoints or access settings that match.
 
-    A mark that a remaining cluster has as well, such as a shared load balancer, identifies none.
+    A setting that a remaining cluster also has, such as a shared load balancer, is ignored.
     """
     old, new = change.old_clusters, change.new_clusters
     added = {name: _marks_of(entry) for name, entry in new.items() if name not in old}
@@ -143,7 +148,7 @@ def _of_clusters(change: _TwoPolicies, moves: Sequence[OpenMove]) -> Iterator[Co
 
 
 def _renamed(old: ClusterName, new: ClusterName, marks: list[str], moves: Sequence[OpenMove]) -> Consequence:
-    """The journal knows a cluster only by its name, so a move could not undo under the new one what it did under the old."""
+    """Reports a rename, and refuses it during a move: the journal knows clusters only by name, so the move could not be undone."""
     sentence, refusal = f"cluster {old} is renamed to {new}, which counts as a new cluster", None
     if held := [one for one in moves if old in (*one.sources, *one.stand_ins)]:
         sentence = (
@@ -185,7 +190,9 @@ def _of_applications(change: _TwoPolicies) -> Iterator[Consequence]:
 
 
 def _of_workloads(change: _TwoPolicies) -> Iterator[Consequence]:
-    """An application with a placement of its own also protects the workloads that only its manifests name."""
+    """Yields the workloads that lose protection. An application with its own placement also protects workloads named only in its
+    manifests.
+    """
     listed = {one.ref for application in change.new_applications.values() for one in application.workloads}
     for name, old in sorted(change.old_applications.items()):
         new = change.new_applications.get(name)
@@ -223,7 +230,7 @@ def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
 
 
 def _watch_of(change: _TwoPolicies, key: NameKey) -> str:
-    """Whether `status` goes on watching a name that leaves."""
+    """Returns a message on whether `status` keeps watching a DNS name that is removed from the policy."""
     zone, name, kind = key
     if zone not in change.new_zones:
         return "Nothing watches it, because its zone leaves too"
@@ -307,7 +314,9 @@ def _application_in_move(change: _TwoPolicies, move: OpenMove, name: Application
 
 
 def _is_placed_anew(old: Application, new: Application) -> bool:
-    """Only workloads that both have are compared: the policy in force also has those of the deployed manifests."""
+    """Whether the placement changed. Compares only workloads in both policies, because the active one also has those of deployed
+    manifests.
+    """
     placements = {one.ref: one.placement for one in old.workloads}
     return old.placement != new.placement or any(
         placements.get(one.ref, one.placement) != one.placement for one in new.workloads

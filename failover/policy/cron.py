@@ -28,12 +28,12 @@ _PART = re.compile(r"(\*|[0-9a-z]{1,9}(?:-[0-9a-z]{1,9})?)(?:/([0-9]{1,9}))?")
 
 
 class CronError(ValueError):
-    """An expression, a time zone or a jitter that no calendar can follow. `str()` is a sentence."""
+    """A cron expression, time zone or jitter that cannot be scheduled. `str()` gives the message for users."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Field:
-    """One of the five. `words`: names for the values from `low` on. `high`: the greatest value that may be written."""
+    """One of the five cron fields. `words`: names for the values from `low` on. `high`: the greatest value that may be written."""
 
     name: str
     low: int
@@ -120,7 +120,7 @@ def first_due(cron: str, timezone: str, after: datetime) -> datetime | None:
 
 
 def _check_jitter(trigger: Any, jitter_s: float) -> None:
-    """A run that is put off to after the next one would be lost."""
+    """Raises CronError if the jitter could delay a run until the next one, which would lose the run."""
     if not jitter_s:
         return
     times = list(_times(trigger, GAPS_LOOKED_AT + 1))

@@ -1,4 +1,4 @@
-"""The `spec` of a Database document, an Application's entry for one, and the values that they compile to."""
+"""Defines and compiles the `spec` of a Database document, and defines the entries of an Application's `databases`."""
 
 from collections.abc import Callable
 from typing import Literal
@@ -125,7 +125,7 @@ class DatabaseSpec(Document):
 
 
 def compile_database(name: str, spec: DatabaseSpec, path_of: Callable[[str], str]) -> Database:
-    """`path_of`: makes a path of the document absolute."""
+    """Compiles a Database `spec`. `path_of` makes a path in the document absolute."""
     dns = spec.dns
     return Database(
         name=DatabaseName(name),

@@ -14,7 +14,7 @@ PERCENT_PATTERN = r"^[0-9]{1,2}(\.[0-9]{1,6})? ?%$"
 
 
 def parse_percent(value: Any) -> float:
-    """0.5 of `0.5%`. A bare number could mean a share too. Raises ValueError."""
+    """Parses `0.5%` as 0.5. The sign is required, because a bare number could also mean a fraction. Raises ValueError."""
     if not isinstance(value, str) or not re.fullmatch(PERCENT_PATTERN, value):
         raise ValueError(f"write a percentage below 100 with its sign, such as 0.5%, not {shown(value)}")
     return float(value.removesuffix("%"))
@@ -63,7 +63,7 @@ class DrillSpec(Document):
 
 
 def compile_drill(name: str, spec: DrillSpec, index: FleetIndex) -> Drill:
-    """Each domain gets its kind: `north` becomes `region/north`."""
+    """Compiles a Drill `spec`, adding the kind to each domain: `north` becomes `region/north`."""
     return Drill(
         name=name,
         cron=spec.cron,

@@ -1,4 +1,4 @@
-"""Reads the address and the secret of a notifier. No sentence quotes either."""
+"""Reads and checks a notifier's URL and secret. Error messages never quote either."""
 
 import base64
 from pathlib import Path
@@ -13,7 +13,7 @@ PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"
 
 
 def url_problem(url: str, *, any_scheme: bool = False) -> str:
-    """Why a text is no address of a receiver; "" if it is one. `any_scheme`: as apprise has them."""
+    """Returns why `url` is not a valid receiver URL, or "" if it is valid. `any_scheme` accepts Apprise's schemes."""
     if any_scheme:
         return "" if url.partition("://")[0].isalnum() and "://" in url else "is no URL, such as mailtos://…"
     try:
@@ -35,9 +35,9 @@ def signing_key(secret: str) -> bytes:
 
 
 def read_endpoint(notifier: Notifier) -> tuple[NotifierEndpoint, str]:
-    """The endpoint, and a warning or "". Raises LocalFault.
+    """Returns the notifier's URL and secret, and a warning or "". Raises LocalFault.
 
-    A file that others may read is used all the same: refusing it would hide no secret, and lose a page.
+    A file that other users can read is still used: refusing the file would protect no secret and would lose a page.
     """
     url = _line_of(notifier.url_file, "URL file") or notifier.url or PAGERDUTY_URL
     if problem := url_problem(url, any_scheme=notifier.type is NotifierType.APPRISE):
