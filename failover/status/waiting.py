@@ -1,4 +1,4 @@
-"""Why replicas wait, in one line for each cause."""
+"""Formats the reasons why replicas cannot start, such as ImagePullBackOff, with one line per cause."""
 
 from collections.abc import Iterable, Iterator
 
@@ -24,7 +24,7 @@ def waiting_notes(applications: Iterable[ApplicationRow]) -> Iterator[str]:
 
 
 def waiting_in(cluster: PlaceRow, now: float) -> Iterator[str]:
-    """The same for one cluster, with the time."""
+    """Yields why replicas cannot start in one cluster, and for how long they have waited."""
     for row in cluster.get("waiting", ()):
         yield f"{row['replicas']} cannot start for {ago(row['since'], now)}: {quoted(row)}"
 

@@ -1,5 +1,4 @@
-"""The state directory: journal, documents and leadership in SQLite, behind the Store port, and a light reader for
-`status`.
+"""Stores the journal, documents and leadership in SQLite or etcd, behind the Store port. Has a lightweight reader for `status`.
 
-Lives here: files and their faults. May not live here: the meaning of journal entries (execution).
+This package handles files and their failures. The meaning of journal entries belongs in `execution`.
 """

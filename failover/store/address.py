@@ -1,4 +1,4 @@
-"""Where a store on etcd is, and the files in a state directory that say so. Standard library only."""
+"""Parses the address of a store on etcd, and saves it in the state directory. Uses only the standard library."""
 
 import ipaddress
 import json
@@ -30,7 +30,7 @@ class EtcdAddress:
 def parse_address(
     url: str, ca: Path | None = None, certificate: Path | None = None, key: Path | None = None
 ) -> EtcdAddress:
-    """Raises UsageError."""
+    """Parses `etcd://HOST:PORT,.../PREFIX` and its TLS options. Raises UsageError."""
     hosts, _, prefix = url.removeprefix(SCHEME).partition("/")
     found = [_ENDPOINT.fullmatch(one.strip()) for one in hosts.split(",")]
     endpoints = [one for one in found if one and 0 < int(one[2]) < 65536]
@@ -62,7 +62,7 @@ def _is_loopback(host: str) -> bool:
 
 
 def noted_address(state: Path) -> EtcdAddress | None:
-    """The one that `failover run` was given last. Raises StoreError."""
+    """Returns the address last given to `failover run`, or None. Raises StoreError."""
     try:
         data = json.loads((state / ADDRESS_FILE).read_bytes())
         return EtcdAddress(
@@ -78,7 +78,7 @@ def noted_address(state: Path) -> EtcdAddress | None:
 
 
 def note_address(state: Path, address: EtcdAddress) -> None:
-    """Raises OSError."""
+    """Saves the address in the state directory. Raises OSError."""
     state.mkdir(mode=0o700, parents=True, exist_ok=True)
     (draft := state / f".{ADDRESS_FILE}").write_text(json.dumps(asdict(address)))
     draft.replace(state / ADDRESS_FILE)

@@ -1,6 +1,6 @@
-"""The kinds of store, and which of them a state directory holds.
+"""Detects whether a state directory holds a SQLite store or the local copy of a store on etcd.
 
-`failover status` has 0.3 s: nothing heavy is imported here.
+Imports nothing heavy, because `failover status` must finish in 0.3 s.
 """
 
 from collections.abc import Callable
@@ -24,7 +24,7 @@ class Backend(NamedTuple):
 SQLITE = Backend(FILE_NAME, SQLiteReader)
 ETCD = Backend(COPY_FILE, lambda directory: SQLiteReader(directory, COPY_FILE))
 BACKENDS = (SQLITE, ETCD)
-"""A store that was detached comes before the copy that it was made from."""
+"""In order of precedence: a detached store wins over the local copy of etcd that it was made from."""
 
 
 def backend_of(directory: Path) -> Backend | None:

@@ -1,4 +1,4 @@
-"""Names, verifies and thins out backups, and takes one over the network: a controller hands out its documents and its segments."""
+"""Names, verifies and prunes backups of the store, and builds a backup from a remote controller's documents and journal segments."""
 
 import re
 import shutil
@@ -36,7 +36,7 @@ PAGE = 500
 
 
 def new_name() -> str:
-    """For a backup that is taken now, such as 20270131T030000Z. Names sort by age."""
+    """Returns a name for a backup taken now, such as 20270131T030000Z. Names sort by age."""
     return f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
 
 
@@ -72,7 +72,7 @@ def verified_head(directory: Path) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contents:
-    """A store without its journal, at the moment when that ended with the entry `head`. `epoch`: the highest one."""
+    """A snapshot of a store without its journal, taken when the journal ended at entry `head`. `epoch` is the highest epoch."""
 
     install_id: str
     head: int
@@ -97,7 +97,7 @@ def contents_of(connection: sqlite3.Connection) -> Contents:
 
 
 def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
-    """Reads either kind of store beside its controller. It blocks. Raises StoreError."""
+    """Calls `read` on either kind of store, read-only, even while its controller runs. Blocks. Raises StoreError."""
     if (backend := backend_of(state)) is None:
         raise StoreUnavailable(f"{state} has no store")
     try:
@@ -112,7 +112,7 @@ def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
 def write_backup(
     target: Path, contents: Contents, segment_after: Callable[[int], SealedSegment | None]
 ) -> None:
-    """The directory gets a whole store that nobody leads, or none. Raises UsageError, StoreError."""
+    """Atomically writes a complete store without a leader into `target`. Raises UsageError, StoreError."""
     if not contents.install_id:
         raise StoreUnavailable("the controller has not got its copy from etcd yet")
     try:

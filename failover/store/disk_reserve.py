@@ -1,7 +1,7 @@
-"""Keeps room on the disk for the journal, so that people and automation can act in a disaster while the disk is full.
+"""Reserves disk space for the journal, so that operators and automation can act in a disaster even when the disk is full.
 
-A file of `RESERVE_BYTES` stands beside the database. When a write finds the disk full, the file is deleted and the write is
-repeated. The room is then claimed inside the database's own files, because whatever filled the disk may go on writing.
+A file of `RESERVE_BYTES` is kept beside the database. When a write finds the disk full, the file is deleted and the write is
+retried. The freed space is then allocated inside the database, because whatever filled the disk may keep writing.
 """
 
 import contextlib
@@ -24,7 +24,7 @@ _CHUNK = 1024 * 1024
 
 
 class DiskReserve:
-    """The reserve of one state directory. `warning`: what people should know; "" while the reserve stands."""
+    """The reserve file of one state directory. `warning` is a message for operators, or "" while the reserve exists."""
 
     def __init__(self, directory: Path, size: int = RESERVE_BYTES) -> None:
         self._path = directory / FILE_NAME
@@ -33,7 +33,7 @@ class DiskReserve:
         self.warning = ""
 
     def keep(self, now_mono: float) -> None:
-        """Make the file if it is missing and the disk has room for twice as much."""
+        """Creates the reserve file if it is missing and the disk has twice its size free."""
         if now_mono - self._tried_mono < RETRY_S:
             return
         self._tried_mono = now_mono
@@ -48,7 +48,7 @@ class DiskReserve:
             self.warning = self._sentence(free)
 
     def write(self, connection: sqlite3.Connection, function: Callable[[], T]) -> T:
-        """Runs a transaction. If the disk is full, runs it again with the room of the reserve and of the write-ahead log."""
+        """Runs a transaction. If the disk is full, retries it with the space of the reserve and the write-ahead log."""
         try:
             return function()
         except sqlite3.Error as error:
@@ -71,7 +71,7 @@ class DiskReserve:
         return True
 
     def _make(self) -> bool:
-        """Random bytes take their room also on a file system that compresses."""
+        """Writes the reserve file, and returns whether that worked. Random bytes occupy space even on a compressing file system."""
         try:
             with self._path.open("wb", buffering=0) as out:
                 for _ in range(0, self.size, _CHUNK):
@@ -113,16 +113,15 @@ def volume_of(connection: sqlite3.Connection, directory: Path) -> Space:
 
 
 def is_full(error: sqlite3.Error) -> bool:
-    """Whether a write failed because the disk is full. SQLite says so of its files, but not of the log's index."""
+    """Whether a write failed because the disk is full. For the write-ahead log's index, SQLite reports that as an I/O error."""
     name = getattr(error, "sqlite_errorname", "") or ""
     return name.startswith(("SQLITE_FULL", "SQLITE_IOERR_SHM"))
 
 
 def claim(connection: sqlite3.Connection, size: int) -> None:
-    """Take three quarters of a reserve of this size into the database: write documents of that much, and delete them again.
+    """Grows the database by three quarters of `size`, by writing and deleting dummy documents. Does nothing without free space.
 
-    SQLite reuses deleted pages, and gives none back to the disk. In small pieces, its log needs little of the room. Does
-    nothing where there is none.
+    SQLite reuses deleted pages and never returns them to the disk. Writing in small pieces keeps its log small.
     """
     pieces = [(f"reserve/{number}",) for number in range(6)]
     with contextlib.suppress(sqlite3.Error):

@@ -1,4 +1,4 @@
-"""Turns events into linked lines of the journal, and lines into entries."""
+"""Converts between journal entries and their stored form: lines linked by a hash chain."""
 
 import json
 from collections.abc import Sequence
@@ -14,7 +14,7 @@ from failover.model.journal import Entry, JournalEntry
 def chained(
     entries: Sequence[tuple[str, Entry]], epoch: Epoch, at: datetime, head: tuple[int, str]
 ) -> tuple[tuple[JournalEntry, ...], list[Line]]:
-    """As values and as text. `head`: number and hash of the entry before them."""
+    """Chains entries after `head` (the previous entry's number and hash), and returns them as objects and as stored lines."""
     (sequence, previous), written, lines = head, [], []
     for number, (run, entry) in enumerate(entries, sequence + 1):
         bare = JournalEntry(
@@ -28,7 +28,7 @@ def chained(
 
 
 def entry_of(line: Line) -> JournalEntry:
-    """Raises StoreDoubt."""
+    """Decodes a stored line into a journal entry. Raises StoreDoubt."""
     try:
         decoded: Entry = from_plain(Entry, json.loads(line.text))
     except ValueError as error:

@@ -1,8 +1,9 @@
-"""Brings a detached store back into its prefix on etcd, in place of the store that was left there.
+"""Implements `failover store attach`: uploads a detached store (run locally without etcd) over the old store in its etcd prefix.
 
-At no moment can both stores have a leader. The prefix is filled under the key `copying`, which keeps every controller from leading.
-Then the state directory gives up its own store for a copy, and only that copy's follower removes the key. After a crash before that
-step the store is still detached, and the command can be repeated. After a crash behind it, the next start ends the work.
+The two stores never have leaders at the same time. During the upload, the key `copying` keeps every controller from leading.
+The local store then becomes a copy of etcd, and only that copy's follower deletes the key. After a crash before that
+conversion, the store is still detached and the command can be repeated. After a later crash, the next start finishes the
+attach.
 """
 
 import json
@@ -33,12 +34,12 @@ from failover.store.sqlite_reader import SQLiteReader
 LOOK_EVERY_S = 0.25
 BACKUP_NAME = "before-attach"
 Merge = Callable[[str, str, str], str]
-"""A document's new text from ours, etcd's, and the one that both had at the detach; each "" where there is none."""
+"""Merges a document from three versions: local, etcd's, and the common version at the detach. A missing version is ""."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PrefixState:
-    """The prefix, as an attach may replace it. `has_more`: its journal has entries that the detached store lacks."""
+    """The state of the etcd prefix before an attach. `has_more`: its journal has entries that the detached store lacks."""
 
     install: bytes
     copying: bytes
@@ -47,7 +48,7 @@ class PrefixState:
 
 
 class Attachment:
-    """The way back of one state directory. It outlives the controllers of a process. `merges`: by the key of their document."""
+    """Attaches one state directory to etcd again. Outlives the process's controllers. `merges` is keyed by document."""
 
     def __init__(self, state: Path, address: EtcdAddress, clock: Clock, merges: dict[str, Merge]) -> None:
         self._state, self._address, self._clock, self._merges = state, address, clock, merges
@@ -63,7 +64,7 @@ class Attachment:
             await keys.client.close()
 
     async def carry_out(self) -> None:
-        """While no controller has the store open. If it fails, the store stays detached, and `failure` says why."""
+        """Performs the attach. No controller may have the store open. On error, the store stays detached and `failure` says why."""
         self.failure, self.wanted = "", False
         try:
             keys = Keyspace(Client(self._address))
@@ -94,7 +95,9 @@ class Attachment:
         return PrefixState(install=install, copying=copying, seen=self._seen, has_more=has_more)
 
     async def _sees_beats(self, keys: Keyspace) -> bool:
-        """Whether a controller leads there. As for a standby, only a whole lease of silence shows that none does."""
+        """Whether a controller still leads on etcd. As in a takeover, only a whole lease without a heartbeat proves that none
+        does.
+        """
         for turn in count():
             leader, beat = await keys.read(keys.leader, keys.beat)
             now, changed = self._clock.now(), (leader, beat) != (self._seen.leader, self._seen.beat)
@@ -152,7 +155,9 @@ class Attachment:
         become_copy(state, epoch, mark.decode())
 
     async def _claim(self, keys: Keyspace, found: PrefixState, install_id: str, epoch: int) -> bytes:
-        """Returns the new value of `copying`. Notes are guarded by the first version of `install`, so it is never written again."""
+        """Locks the prefix and returns the new value of `copying`. Never rewrites `install`, because notes are guarded by its
+        version 1.
+        """
         mark = f"{install_id} {secrets.token_hex(8)} attach".encode()
         operations = [put(keys.copying, mark), put(keys.leader, leader_value(epoch))]
         operations += [] if found.install else [put(keys.install, install_id.encode())]

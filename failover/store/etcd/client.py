@@ -1,4 +1,4 @@
-"""Sends transactions to etcd: each attempt has a deadline, and the next one goes to another member."""
+"""Sends transactions to etcd. Each attempt has a deadline, and each retry goes to another etcd member."""
 
 import asyncio
 import os
@@ -27,7 +27,7 @@ FILES_EVERY_S = 5.0
 BYTES_A_SECOND = 500_000
 """A large request gets more time."""
 NEEDS_LEADER = (("hasleader", "true"),)
-"""A member without a leader then refuses at once."""
+"""Request metadata that makes an etcd member without a leader fail immediately."""
 OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_receive_message_length", -1),
@@ -46,11 +46,11 @@ FINAL = {
     "future revision": "it went back during a reading",
     "request is too large": "it takes no request of 1 MiB: raise its --max-request-bytes",
 }
-"""Refusals that another member would repeat, by etcd's words."""
+"""Errors that are not retried because every etcd member would return them. Maps etcd's text to an explanation."""
 
 
 class Client:
-    """Raises StoreUnavailable if its files cannot be read."""
+    """A gRPC client for all etcd members. Raises StoreUnavailable if its TLS files cannot be read."""
 
     def __init__(self, address: EtcdAddress) -> None:
         self.address, self._current, self._closed = address, 0, False
@@ -84,7 +84,9 @@ class Client:
         patience_s: float = PATIENCE_S,
         call_s: float = CALL_S,
     ) -> Any:
-        """It may be carried out more than once, so a write needs a guard that only holds once. Raises NoQuorum, StoreUnavailable."""
+        """Runs a transaction. Retries may repeat it, so a write needs a guard that passes only once. Raises NoQuorum,
+        StoreUnavailable.
+        """
         request = pb.Txn(compare=guards, success=success, failure=failure).SerializeToString()
         return pb.Outcome.FromString(
             await self._call("KV/Txn", request, patience_s, call_s + len(request) / BYTES_A_SECOND)
@@ -94,7 +96,7 @@ class Client:
         await self._call("KV/Compact", pb.Compaction(revision=revision).SerializeToString(), 0.0, PATIENCE_S)
 
     async def manage(self, method: str, request: Any) -> bytes:
-        """A call about members."""
+        """Calls a method of etcd's membership API."""
         return await self._call(f"Cluster/{method}", request.SerializeToString(), 0.0, PATIENCE_S)
 
     async def alarm(self, request: Any) -> bytes:
@@ -128,7 +130,9 @@ class Client:
         return bytes(await call(request, timeout=call_s, metadata=metadata))
 
     async def members(self) -> tuple[StoreMember, ...]:
-        """One for each address. The first that serves takes the next calls: people name the nearest first."""
+        """Returns the etcd member at each address. Later calls go to the first healthy member, because users list the nearest
+        first.
+        """
         found = tuple(await asyncio.gather(*map(self._member, range(len(self._channels)))))
         self._current = next((number for number, one in enumerate(found) if not one.trouble), self._current)
         unnamed, left = [one for one in found if not one.name], self._listed - {one.name for one in found}

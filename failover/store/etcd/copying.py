@@ -1,4 +1,4 @@
-"""Copies a store between a state directory and etcd. The target takes no controller before it is whole, so a copy can be repeated."""
+"""Copies a store between a state directory and etcd. No controller can use an incomplete target, so a copy is safe to repeat."""
 
 import json
 import secrets
@@ -48,7 +48,7 @@ async def has_entry(address: EtcdAddress, install_id: str, head: Head) -> bool:
 
 
 async def holds_a_store(address: EtcdAddress) -> bool:
-    """Raises StoreError."""
+    """Whether the etcd prefix contains a store. Raises StoreError."""
     keys = Keyspace(Client(address))
     try:
         return bool((await keys.read(keys.install))[0])
@@ -57,7 +57,7 @@ async def holds_a_store(address: EtcdAddress) -> bool:
 
 
 async def to_etcd(state: Path, address: EtcdAddress, clock: Clock) -> Head:
-    """Raises UsageError, StoreError, NoStore."""
+    """Copies a state directory's store to etcd, and returns the journal's head. Raises UsageError, StoreError, NoStore."""
     with open_reader(state) as reader:
         lease, backend = reader.leader(), backend_of(state)
     assert backend is not None
@@ -127,7 +127,7 @@ async def upload(keys: Keyspace, source: sqlite3.Connection, mark: bytes) -> Hea
 
 
 async def _claim(keys: Keyspace, install_id: str, head: Head) -> bytes:
-    """Marks the prefix as being filled, and empties what an earlier attempt has left. b"" if it has this very store already."""
+    """Marks the prefix as being filled, and clears an earlier attempt. Returns the mark, or b"" if this store is already there."""
     client = keys.client
     install, copying, last = await keys.read(keys.install, keys.copying, keys.head)
     if not copying and (install.decode(), head_in(last)) == (install_id, head):
@@ -144,7 +144,7 @@ async def _claim(keys: Keyspace, install_id: str, head: Head) -> bytes:
 
 
 async def from_etcd(address: EtcdAddress, state: Path, clock: Clock) -> Head:
-    """Also while controllers run: it reads one revision. Raises UsageError, StoreError."""
+    """Copies one revision of the store from etcd to a state directory, even while controllers run. Raises UsageError, StoreError."""
     keys = Keyspace(Client(address))
     try:
         install, head = await keys.read(keys.install, keys.head)

@@ -1,6 +1,6 @@
-"""Follows etcd into the local copy, and sees for how long the leader's beat has stood still.
+"""Replicates the store from etcd into the local copy, and tracks how long the leader's heartbeat (`beat`) has been unchanged.
 
-It asks instead of watching: a reading cannot fall behind a compaction, and each one proves a quorum.
+Polls instead of watching, because a read cannot fall behind a compaction and each read proves that etcd has a quorum.
 """
 
 import asyncio
@@ -51,9 +51,9 @@ class SeenLeader:
 
 
 class EtcdFollower:
-    """`trouble`: why the last attempt failed. `left`: why it follows no more.
+    """Keeps the local copy in sync with etcd. `trouble`: why the last sync failed. `left`: why syncing has stopped.
 
-    `replaced`: an attach has put another store into the prefix, so this copy never follows again.
+    `replaced`: an attach has put another store into the prefix, so this copy never syncs again.
     """
 
     def __init__(self, keys: Keyspace, copy: LocalCopy, clock: Clock) -> None:
@@ -64,7 +64,7 @@ class EtcdFollower:
         self.replaced = False
 
     async def sync(self) -> None:
-        """Afterwards the copy has all that etcd had at the call. Raises StoreError."""
+        """Updates the local copy with everything that etcd held at the time of the call. Raises StoreError."""
         async with self._lock:
             try:
                 await self._sync()
@@ -167,7 +167,7 @@ class EtcdFollower:
             await self._copy.put_documents(found, only_newer=since > 0)
 
     def see(self, leader: bytes, beat: bytes) -> None:
-        """To be called after the answer that had these values."""
+        """Records when `leader` or `beat` changed. Call only after receiving the response with these values."""
         if (leader, beat) != (self.seen.leader, self.seen.beat):
             now = self._clock.now()
             self.seen = SeenLeader(leader, beat, now.mono, now.wall.timestamp())

@@ -1,9 +1,12 @@
-"""The keys of one store in etcd, and how values are packed.
+"""Defines the keys of one store in etcd, and how their values are encoded.
 
-`install`, `leader`, `beat`, `head`; `journal/N`: the entries of one transaction, up to number N; `doc/KEY`; `note/NAME`; and
-`part/…` for values that are too large for one request. `copying` stands while `failover store copy` or `store attach` fills it.
-`attached` has the epoch of the last attach: copies that began before it are of a store that was replaced.
-`trimmed` has the last entry that `journal/` may lack. `lending.py` brings earlier ones, by `wanted/N` and `segment/N`.
+`install`, `leader`, `beat`, `head`: the installation id, leader, heartbeat and last journal entry. `journal/N`: one
+transaction's entries, up to number N. `doc/KEY`, `note/NAME`: documents and notes. `part/...`: values too large for one
+request.
+
+`copying` exists while `failover store copy` or `store attach` fills the prefix. `attached` is the last attach's epoch; older
+local copies belong to a replaced store. `trimmed` is the last entry that `journal/` may lack. `lending.py` transfers those
+entries through `wanted/N` and `segment/N`.
 """
 
 import asyncio
@@ -25,12 +28,12 @@ KEYS_A_READING = 32
 READING_S = 20.0
 WHOLE, PARTS = b"z", b"p"
 NONCE = 16
-"""A value is its form, a nonce of so many characters, and the compressed text or the number of its parts."""
+"""The nonce length. A value consists of a format byte, a nonce, and either the compressed text or the number of parts."""
 _NAMES = tuple(one.name for one in fields(Line))
 
 
 class Keyspace:
-    """Its methods raise StoreError."""
+    """Reads and writes the keys under one etcd prefix. The methods raise StoreError."""
 
     def __init__(self, client: Client) -> None:
         self.client = client
@@ -45,7 +48,7 @@ class Keyspace:
         )
 
     async def read(self, *keys: bytes) -> list[bytes]:
-        """At one revision; b"" for an absent key."""
+        """Returns the keys' values at a single revision, with b"" for an absent key."""
         return values_in(await self.client.txn([get(key) for key in keys]))
 
     def parts_name(self, key: bytes) -> bytes:
@@ -59,7 +62,7 @@ class Keyspace:
         return [delete(key), delete(self._parts(key), end_of(self._parts(key)))]
 
     async def writing(self, key: bytes, text: str) -> tuple[bytes, list[Any]]:
-        """(the value, the operations that store it and drop the parts of earlier ones). Its own parts are written at once."""
+        """Returns the encoded value and the operations that store it and delete old parts. A large value's parts are written now."""
         raw, nonce, folder = text.encode(), secrets.token_hex(NONCE // 2).encode(), self._parts(key)
         packed = (
             await asyncio.to_thread(zlib.compress, raw, 1)
@@ -80,7 +83,7 @@ class Keyspace:
         ]
 
     async def text_of(self, found: Any, revision: int) -> str:
-        """`found`: a key with its value, read at this revision."""
+        """Decodes the key-value pair `found`, which was read at `revision`. Fetches its parts if it has any."""
         form, nonce, packed = found.value[:1], found.value[1 : 1 + NONCE], found.value[1 + NONCE :]
         try:
             if form == PARTS:
@@ -135,7 +138,7 @@ class Keyspace:
         return head, [*operations, put(self.head, head)]
 
     async def filling(self, mark: bytes, operations: Sequence[Any]) -> None:
-        """One write of the copy or attach that has put this mark into `copying`."""
+        """Performs one write of a copy or attach, provided that `copying` still holds `mark`."""
         if not (await self.client.txn(operations, guards=[holds(self.copying, mark)])).succeeded:
             raise StoreUnavailable(f"another copy has begun into {self.client.address}")
 
@@ -148,12 +151,12 @@ class Keyspace:
 
 
 def numbered(folder: bytes, sequence: int) -> bytes:
-    """Such keys sort by their number."""
+    """Returns a zero-padded key, so that keys sort by number."""
     return folder + b"%016d" % sequence
 
 
 def head_value(sequence: int, digest: str) -> bytes:
-    """b"" for an empty journal."""
+    """Encodes the value of `head`, which is b"" for an empty journal."""
     return b"%d %b" % (sequence, digest.encode()) if sequence else b""
 
 

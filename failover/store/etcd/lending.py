@@ -1,7 +1,7 @@
-"""Brings entries that etcd no longer holds from one controller's copy to another's. Controllers reach each other only through etcd.
+"""Transfers ("lends") journal entries trimmed from etcd between controllers' local copies. Controllers communicate only via etcd.
 
-The borrower writes the key `wanted/N`, where N is its last entry. Any other controller replaces that key by `segment/M`, which holds
-the next entries up to M. The borrower verifies them against its hash chain, and deletes the key.
+The borrower writes the key `wanted/N`, where N is its last entry. Any other controller replaces that key with `segment/M`,
+which holds the next entries up to M. The borrower verifies them against its hash chain, and deletes the key.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ ASKED = b"?"
 
 
 async def borrow(keys: Keyspace, copy: LocalCopy, until: int) -> None:
-    """Afterwards the copy has all entries up to this one. Raises StoreError."""
+    """Fetches the missing journal entries up to `until` from other controllers. Raises StoreError."""
     while (head := (await copy.standing())[1]) < until:
         segment, asked = await _await_segment(keys, head, until)
         if segment.is_deleted:

@@ -15,7 +15,10 @@ ATTEMPTS = 15
 async def replace_member(
     address: EtcdAddress, lost: str, new: str, peers: Mapping[str, Sequence[str]]
 ) -> None:
-    """`peers`: the URLs of each member afterwards. It can be repeated. Raises StoreError, and UsageError if the lost one serves."""
+    """Replaces the etcd member `lost` with `new`. Safe to repeat. `peers` gives each member's URLs afterwards.
+
+    Raises StoreError, or UsageError if the lost member still serves.
+    """
     client = Client(address)
     try:
         if any(one.name == lost and not one.trouble for one in await client.members()):
@@ -32,7 +35,7 @@ async def replace_member(
 
 
 async def _converge(client: Client, lost: str, new: str, peers: Mapping[str, Sequence[str]]) -> None:
-    """A member that has never started has no name."""
+    """Removes, updates and adds etcd members to match `peers`. A member that has never started has no name."""
     added = False
     for one in pb.Members.FromString(await client.manage("MemberList", pb.Empty())).members:
         if not one.name and sorted(one.peers) == sorted(peers[new]):

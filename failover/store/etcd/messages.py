@@ -69,7 +69,7 @@ def put(key: bytes, value: bytes) -> Any:
 
 
 def get(key: bytes, end: bytes = b"", **options: int) -> Any:
-    """An empty `range_end` is not sent: to etcd it means every later key."""
+    """Builds a read operation. An empty `range_end` is omitted, because etcd would take it to mean every later key."""
     return pb.Operation(range=pb.Range(key=key, range_end=end or None, **options))
 
 
@@ -83,5 +83,5 @@ def end_of(folder: bytes) -> bytes:
 
 
 def values_in(outcome: Any) -> list[bytes]:
-    """Of a transaction that has read single keys; b"" for an absent one."""
+    """Returns the values from a transaction that read single keys, with b"" for an absent key."""
     return [one.ranged.kvs[0].value if one.ranged.kvs else b"" for one in outcome.responses]

@@ -59,7 +59,7 @@ class Term:
 
 
 class EtcdStore:
-    """A `Store` and a `Replica`. It opens without etcd."""
+    """Implements `Store` and `Replica`. Can be opened while etcd is unreachable."""
 
     def __init__(self, client: Client, copy: LocalCopy, clock: Clock) -> None:
         self._clock, self._client, self._copy = clock, client, copy
@@ -70,7 +70,7 @@ class EtcdStore:
 
     @classmethod
     async def open(cls, address: EtcdAddress, directory: Path, clock: Clock) -> "EtcdStore":
-        """Sets aside the copy of a store that was replaced. Raises StoreError if its own files cannot be used."""
+        """Opens the store, and moves aside the local copy of a replaced store. Raises StoreError if local files are unusable."""
         store = cls(Client(address), LocalCopy(directory), clock)
         try:
             await store._copy.standing()
@@ -127,7 +127,7 @@ class EtcdStore:
         return await trim(self._keys, self._acting(None).leader, until)
 
     async def _lend(self) -> None:
-        """Looks more often while a controller borrows."""
+        """Serves other controllers' requests for old journal entries, and polls faster while requests arrive."""
         asked_at = float("-inf")
         while True:
             with suppress(StoreError):
@@ -138,7 +138,7 @@ class EtcdStore:
             )
 
     async def _clear_alarms(self) -> None:
-        """Every controller does it, because none can lead under the alarm."""
+        """Clears etcd's NOSPACE alarm. Every controller does so, because none can lead while the alarm is active."""
         while True:
             with suppress(StoreError):
                 await clear_full_alarm(self._client)
@@ -147,9 +147,9 @@ class EtcdStore:
     # -- writing -------------------------------------------------------------------------------------------------------
 
     async def cas(self, key: str, expected_version: int, value: str, *, epoch: Epoch | None = None) -> int:
-        """A leader's write is always guarded by its epoch. Anybody else may only create a document, or write while nobody leads.
+        """Compare-and-swaps a document. The leader's epoch guards its writes. Others may only create, or write while nobody leads.
 
-        A controller that was left behind counts on no leader: it records its pages for the attach to resolve.
+        A controller left behind by a detach does not rely on a leader: it records its pages for the attach to resolve.
         """
         keys, term = self._keys, self._term
         name = keys.documents + key.encode()
@@ -182,7 +182,7 @@ class EtcdStore:
         return expected_version + 1
 
     async def append_batch(self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]) -> Appended:
-        """Appends that wait share the next transaction. One that fails ends the term: nobody may act on a journal whose end is unknown."""
+        """Appends entries, batching waiting calls. A failure ends the leadership, because the journal's end is then unknown."""
         term = self._acting(epoch)
         if not entries:
             return ()
@@ -313,7 +313,9 @@ class EtcdStore:
         return SQLiteLease(holder=holder, epoch=epoch, expires_mono=term.expires_mono)
 
     async def renew(self, lease: Lease, *, seconds: float) -> Lease:
-        """The guard on the last beat also notices a restored snapshot. So a beat whose fate is unknown ends the term."""
+        """Renews the lease. The guard on the last `beat` also detects a restored snapshot, so an unconfirmed renewal ends the
+        term.
+        """
         keys = self._keys
         try:
             term = self._acting(lease.epoch)
@@ -370,7 +372,7 @@ class EtcdStore:
         return self._follower.trouble
 
     async def follow(self) -> None:
-        """A leader writes its copy itself, and compacts etcd up to the revision of a minute ago."""
+        """Keeps the local copy in sync. A leader updates its copy directly, and compacts etcd to the revision of a minute ago."""
         marked, marked_at, self._follows = 0, float("-inf"), True
         beside = [start_task(one, restart=True) for one in (self._lend, self._clear_alarms)]
         try:

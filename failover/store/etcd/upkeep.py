@@ -11,7 +11,7 @@ BELOW_QUOTA = 0.98
 
 
 async def trim(keys: Keyspace, leader: bytes, until: int) -> bool:
-    """Returns whether entries up to `until` remain. Does nothing unless `leader` still leads. Raises StoreError."""
+    """Deletes a batch of entries up to `until` if `leader` still leads. Returns whether any remain. Raises StoreError."""
     (before,) = await keys.read(keys.trimmed)
     point = max(int(before or 0), min(until, int(before or 0) + ENTRIES_A_TRIM))
     operations = [put(keys.trimmed, b"%d" % point)]
