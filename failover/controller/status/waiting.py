@@ -1,4 +1,4 @@
-"""The part of the status that says why replicas wait, in the words of their cluster."""
+"""Builds the status rows that explain why replicas do not start, quoting the reasons that Kubernetes gives."""
 
 from datetime import timedelta
 from typing import Any
@@ -18,7 +18,9 @@ STOPPED = (Progress.FAILED, Progress.PAUSED, Progress.TERMINATING)
 def waiting_rows(
     application: Application, cluster: ClusterName, world: ObservedFleet, now: Now
 ) -> list[document.WaitingRow]:
-    """The application's replicas that something keeps from starting there. Those that only take their time are left out."""
+    """Returns the application's replicas that are blocked from starting in the cluster. Omits those that are merely still
+    starting.
+    """
     seen = world.inventories.get(cluster)
     states = [seen.workload(workload.ref) for workload in application.workloads] if seen else []
     return [
@@ -38,7 +40,7 @@ def waiting_rows(
 
 
 def _since(item: WaitingReplicas, now: Now) -> Any:
-    """In whole seconds, as clusters tell it: otherwise each reading would change the document a little."""
+    """Returns the start time in whole seconds, as Kubernetes reports it. Otherwise each read would slightly change the status."""
     return to_plain((now.wall_of(item.since_mono) + timedelta(seconds=0.5)).replace(microsecond=0))
 
 

@@ -1,4 +1,4 @@
-"""Keeps a copy of the baseline replicas in each cluster, and gives a restored journal the baselines that it has lost."""
+"""Backs up the baseline replicas in each cluster, and recovers them from those copies if a restored journal lacks them."""
 
 import asyncio
 from collections.abc import Iterable
@@ -44,7 +44,9 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         return self._context.leadership.epoch
 
     def _clusters(self) -> Iterable[ClusterName]:
-        """Also computes the copies again, if a run, the policy or the set of workloads has changed."""
+        """Returns the clusters that keep a copy. Also recomputes the copies if a run, the policy or the set of workloads has
+        changed.
+        """
         context, history = self._context, self._context.history
         records = history.moves_as_read(context.observed.inventories, context.now()).records
         if self._contents[0] != (key := (history, frozenset(records))):
@@ -63,7 +65,10 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         return (copy.workloads, copy.left_out)
 
     async def _recover(self, name: ClusterName, copy: BaselineCopy) -> None:
-        """Journals what the copy knows better. The journal keeps no marks of very old entries, and takes nothing from such a copy."""
+        """Journals the baselines from a copy that refers to an entry which the journal lacks.
+
+        Ignores a copy whose entry is so old that the journal no longer keeps its mark.
+        """
         context = self._context
         async with self._recovering:
             journal = context.journal

@@ -1,6 +1,6 @@
-"""Keeps one copy in the fence ConfigMaps up to date: in the background, with a task for each cluster.
+"""The base class for backing up a piece of controller state (a `copy`) in the clusters' fence ConfigMaps.
 
-Nothing waits for a copy, and a failure is only logged.
+Each cluster has its own background task. Nothing waits for a copy, and a failure is only logged.
 """
 
 import asyncio
@@ -42,7 +42,7 @@ class _ClusterCopy(Generic[Item]):
 
 
 class CopyKeeper(ABC, Generic[Item]):
-    """A copy is never replaced before it was read and taken in. For the log, `about` names the copy and `item` what it lists."""
+    """Keeps one kind of copy current, never overwriting it unread. For the log, `about` names the copy and `item` its entries."""
 
     key: ClassVar[CopyKey]
     about: ClassVar[str]
@@ -64,7 +64,7 @@ class CopyKeeper(ABC, Generic[Item]):
 
     @abstractmethod
     async def _take(self, name: ClusterName, text: str) -> CopyContent[Item] | None:
-        """Gives the controller what it lacks of this copy, and returns its content; None if it is damaged."""
+        """Merges the copy into the controller's state, and returns the copy's content; None if it is damaged."""
 
     @abstractmethod
     def _wanted(self, name: ClusterName, held: CopyContent[Item] | None) -> CopyContent[Item] | None:

@@ -1,4 +1,4 @@
-"""Brings the journal's state up to the end of the journal, page by page, and keeps the checkpoint."""
+"""Replays new journal entries into the controller's state, page by page, and writes the checkpoints that shorten a replay."""
 
 import asyncio
 from collections.abc import Sequence
@@ -11,7 +11,7 @@ from failover.model.journal import JournalEntry
 
 PAGE = 1000
 CHECKPOINT_EVERY = 5000
-"""Entries."""
+"""The number of journal entries between two checkpoints."""
 
 
 class JournalReader:
@@ -23,7 +23,7 @@ class JournalReader:
         self._checkpoint_at = 0
 
     async def catch_up(self) -> None:
-        """Begins anew if the store no longer has the entry that was folded last."""
+        """Applies all new entries. Starts from scratch if the store no longer has the last applied entry."""
         context = self._context
         async with self._lock:
             known = (context.journal.head, context.journal.hash)
@@ -44,7 +44,7 @@ class JournalReader:
                 context.apply_entries(page)
 
     async def _from_checkpoint(self) -> tuple[JournalEntry, ...]:
-        """The page that begins with its entry; none if there is no checkpoint that fits."""
+        """Loads the checkpoint, and returns the page that begins with its last entry. Empty if no checkpoint matches the journal."""
         found = await self._store.get(CHECKPOINT_KEY)
         state = await asyncio.to_thread(state_in, found[1]) if found else None
         if state is None:
@@ -57,7 +57,7 @@ class JournalReader:
         return page
 
     async def keep_checkpoint(self) -> None:
-        """The leader writes one if it is due, while no run is under way. Raises Conflict too."""
+        """Writes a checkpoint if one is due, this controller leads, and no run is running. Raises Conflict too."""
         context, epoch = self._context, self._context.leadership.epoch
         head = context.journal.head
         running = any(run.state == "running" for run in context.open_runs())

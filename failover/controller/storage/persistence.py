@@ -28,11 +28,11 @@ IDENTITIES_KEY = "identities"
 USERS_KEY = "users"
 INVENTORY_KEY = "inventory/"
 OBJECTS_KEY = "objects/"
-"""The ledger of each cluster, for readers without a controller. The controller itself folds it from the journal."""
+"""The key prefix of each cluster's object ledger, for readers without a controller. A controller derives it from the journal."""
 REST_FACTOR, REST_MAX_S = 5.0, 5.0
 """After a slow save, wait REST_FACTOR times its duration. Otherwise saving the status would delay a run of 100,000 steps."""
 LEDGERS_MAX = 10
-"""Ledgers that are written at once. A deploy changes those of all clusters, and is not to wait for them."""
+"""The maximum number of ledgers per save. A deploy changes every cluster's ledger, and must not wait for them all."""
 STANDALONE_STATUS_KEYS = ("pause", "cordons", "owed", "runs", "moves")
 """The keys of the status that a command without a controller can fill reliably."""
 
@@ -59,7 +59,7 @@ class StatePersistence:
         self._pace = pace
         self._versions: dict[str, int] = {}
         self._written: dict[str, bytes] = {}
-        """By key: the mark of what the store holds. The texts themselves are large in a large fleet."""
+        """By key: a hash of the stored text. The texts themselves are large in a large fleet."""
         self._saved_at: dict[ClusterName, float] = {}
         self._ledger_at: dict[ClusterName, float] = {}
         self._last: dict[str, float] = {}
@@ -225,7 +225,7 @@ class StatePersistence:
             self._identities = identities
 
     async def _write_users(self) -> None:
-        """For the dashboard, which reads nothing but the store."""
+        """Saves the policy's users for the dashboard, which reads only the store."""
         if (users := self._context.policy.users) or USERS_KEY in self._written:
             await self._write(USERS_KEY, canonical_json(users))
 
@@ -257,7 +257,7 @@ class StatePersistence:
             await self._write(INVENTORY_KEY + name, canonical_json(kept))
 
     async def _save_ledger(self) -> None:
-        """Those that have waited longest come first."""
+        """Saves up to `LEDGERS_MAX` changed ledgers, starting with those that have waited longest."""
         ledger, now = self._context.ledger, self._context.now().mono
         waiting = sorted(ledger.changed, key=lambda name: (self._ledger_at.get(name, float("-inf")), name))
         for cluster in waiting[:LEDGERS_MAX]:

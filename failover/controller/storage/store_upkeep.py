@@ -1,4 +1,8 @@
-"""Measures the store's volume, seals old journal entries, trims from etcd what two controllers have sealed, and applies the retention."""
+"""Maintains the store in the background.
+
+Measures the volume, `seals` old journal entries into compressed segments, removes from etcd the entries that two controllers
+have sealed, and applies the journal retention.
+"""
 
 from contextlib import suppress
 from typing import Protocol, runtime_checkable
@@ -62,7 +66,7 @@ class StoreUpkeep:
             space.own, space.sealed_until = await self._store.volume(), await self._store.sealed_until()
 
     async def _seal(self) -> bool:
-        """Sealing waits while a loss is answered, because it needs the processor."""
+        """Seals one segment, and returns whether it did. Skipped during a failover, because sealing needs CPU."""
         context = self._context
         urgent = context.deciding or any(
             run.plan.answers_loss and run.state == "running" for run in context.open_runs()

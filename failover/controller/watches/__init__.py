@@ -1,1 +1,3 @@
-"""Periodic checks that read the context and report: blind spots, drift, overwritten scales, missing objects, debts."""
+"""Periodic checks that report monitoring gaps, drift, overwritten replica counts, missing objects and pending deploys or
+deletions.
+"""

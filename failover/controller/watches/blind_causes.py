@@ -1,6 +1,7 @@
-"""Finds what makes the controller blind now: clusters, applications, zones, files, references and vantages, each with its remedy.
+"""Finds the current monitoring gaps (`blind` spots), each with its remedy.
 
-What a verdict says already is no cause of its own: a dead cluster cannot be read, and the vantage in a dead region is silent.
+Covers clusters, applications, zones, files, references and vantages. A gap that a verdict already explains is omitted: for
+example, a dead cluster is unreadable, and the vantage in a dead region is silent.
 """
 
 import re
@@ -32,13 +33,13 @@ OF_VANTAGES = {
     "vantage-silent": "Start it again, or look at the network between it and the controller.",
     "self-suspect": "Look at its network: too few of its references answer.",
 }
-"""Alerts of the health detector that are about blindness, with their remedies."""
+"""The health detector's alerts about monitoring gaps, with their remedies."""
 
 TOLD_AFTER_ITS_END = PAGES_BEFORE
 
 
 def find_causes(context: Context, problems: Sequence[Problem]) -> Iterator[Cause]:
-    """Everything that cannot be seen now."""
+    """Yields the causes of all current monitoring gaps."""
     judged = {
         item.subject.cluster: item for item in context.judgement.verdicts if not item.subject.application
     }
@@ -143,7 +144,7 @@ def _unread(
     *,
     at_once: bool = False,
 ) -> Cause:
-    """A missing right pages, unless the application still waits for its first deploy."""
+    """Describes an unreadable application. A missing permission pages, unless the application still awaits its first deploy."""
     releases, forbidden = context.releases, why.startswith(MISSING_RIGHT)
     has_manifests = application in releases.wanted
     remedy, commands = "Other applications are not affected.", ("failover validate --live",)
@@ -184,12 +185,12 @@ _ADDRESS = re.compile(r"\S+:\d+\b")
 
 @lru_cache(maxsize=256)
 def _impersonal(why: str, name: str) -> str:
-    """An error without the name and the address of its target: what others report in the same words has the same cause."""
+    """Strips the target's name and address from an error, so that equal errors of several targets are grouped as one cause."""
     return _ADDRESS.sub("", re.sub(rf"\b{re.escape(name)}\b", "", why))
 
 
 def _ways(context: Context) -> Iterator[Cause]:
-    """What will soon blind us to clusters that are read now, and clusters that are one and the same."""
+    """Yields upcoming access problems of readable clusters, and policy entries that point to the same cluster."""
     told = set()
     for item in context.ports.access_warnings:
         told.add(item.cluster)
@@ -363,9 +364,9 @@ def _unseen(context: Context, blind: BlindVantages, gone: set[VantageName]) -> I
 
 
 def ending_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
-    """Finds the credentials in the policy that end soon: users' tokens and those of DNS providers.
+    """Finds the credentials in the policy that expire soon: users' tokens and those of DNS providers.
 
-    A user's token never pages. Two weeks after its end it no longer warns either: the end may have been meant.
+    A user's token never pages. Two weeks after expiry it no longer warns either, since the expiry may have been intended.
     """
     for user in policy.users:
         if user.expires is not None and ending(left := user.expires - now) and -left < TOLD_AFTER_ITS_END:

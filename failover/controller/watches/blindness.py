@@ -1,4 +1,4 @@
-"""Reports the controller's blind spots: one alert for each cause, with its remedy, and an event when it ends."""
+"""Reports the controller's monitoring gaps (`blind` spots): one alert for each cause, with its remedy, and an event when it ends."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -11,11 +11,11 @@ from failover.model.time import Now
 from failover.model.verdict import Alert
 
 PATIENCE_S = 20.0
-"""How long a cause must last before it is told: two readings at the default pace, so that one that fails is no alert."""
+"""How long a cause must last before it is reported: two reads at the default interval, so one failed read raises no alert."""
 OVER_AFTER_S = 30.0
-"""How long it must be gone before its end is told: what comes and goes is one alert."""
+"""How long a cause must be gone before its end is reported, so that a flapping cause gives one alert."""
 TOGETHER_S = 60.0
-"""An identity service that fails makes every cluster unreadable within seconds: one alert, and one page, for all of them."""
+"""Causes with the same reason within this time share one alert and page, as when an identity service fails for all clusters."""
 NAMED_MAX = 5
 
 CauseKey = tuple[str, str]
@@ -31,24 +31,24 @@ class ReportedAlert:
     seen_mono: float
 
     def takes(self, cause: Cause, now_mono: float) -> bool:
-        """Whether a cause that was not told yet belongs to it."""
+        """Whether an unreported cause belongs to this alert."""
         same = bool(cause.reason) and (cause.code, cause.reason) == (self.first.code, self.first.reason)
         return same and now_mono - self.told_mono < TOGETHER_S
 
 
 class BlindnessWatch:
-    """Remembers since when each cause lasts, and which were told together."""
+    """Remembers when each cause began, and which causes were reported together."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._since: dict[CauseKey, float] = {}
         self._told: list[ReportedAlert] = []
         self._repeated: frozenset[CauseKey] = frozenset()
-        """Alerts of the health detector that these say as well."""
+        """The health detector's alerts that `alerts` already covers."""
         self.alerts: tuple[Alert, ...] = ()
 
     def check(self, problems: Sequence[Problem], listener_causes: Iterable[Cause] = ()) -> None:
-        """Tell what is new, and what is over. `listener_causes`: causes that lie outside the controller, as in its listeners."""
+        """Reports new and ended causes. `listener_causes`: causes from outside the controller, such as its listeners."""
         now = self._context.now()
         causes = (*find_causes(self._context, problems), *listener_causes)
         if not causes and not self._since and not self._told:
@@ -74,7 +74,7 @@ class BlindnessWatch:
         )
 
     def reset(self) -> None:
-        """Forget everything: another controller leads, and tells."""
+        """Forgets everything, because another controller now leads and reports."""
         self._since, self._told, self._repeated, self.alerts = {}, [], frozenset(), ()
 
     def merged(self, others: Iterable[Alert]) -> tuple[Alert, ...]:
@@ -82,7 +82,7 @@ class BlindnessWatch:
         return (*(item for item in others if (item.code, item.subject) not in self._repeated), *self.alerts)
 
     def _early(self, found: Mapping[CauseKey, Cause]) -> list[list[Cause]]:
-        """Causes that the status shows before they are told, by their reason. They page only once they are told."""
+        """Returns the unreported causes that the status shows at once, grouped by reason. They page only once reported."""
         groups: dict[CauseKey, list[Cause]] = {}
         for key, item in found.items():
             if item.at_once and self._is_new(key):
@@ -93,7 +93,7 @@ class BlindnessWatch:
         return not any(key in told.members for told in self._told)
 
     def _add(self, cause: Cause, found: Mapping[CauseKey, Cause], now_mono: float) -> None:
-        """Tell a cause, with everything that is unseen for the same reason; or add it to what was told a moment ago."""
+        """Reports a cause together with all others that have the same reason, or adds it to a recent alert."""
         if known := next((one for one in self._told if one.takes(cause, now_mono)), None):
             known.members.add(cause.key)
             return

@@ -8,12 +8,13 @@ from failover.status.table import kind_of
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cause:
-    """One reason why something cannot be seen. `remedy`: what a person can do, in a sentence; `commands`: to type.
+    """One cause of a monitoring gap. `remedy`: a sentence on what a person can do. `commands`: the commands to run.
 
-    `reason`: the same for everything that one and the same trouble makes unseen, such as an identity service that fails; "" where
-    nothing else can have it. `explains`: alerts of the health detector, as (code, subject), that only repeat this cause.
-    `at_once`: the status shows it before it has lasted long enough to be told, since its figures are incomplete meanwhile.
-    `page`: set it only where paging depends on the case; otherwise the table of conditions decides.
+    `reason`: equal for all causes with one root, such as a failing identity service; "" if it cannot be shared. `explains`: the
+    health detector's alerts, as (code, subject), that only repeat this cause.
+
+    `at_once`: show the cause in the status without the usual delay, since the status figures are incomplete meanwhile. `page`:
+    set only if paging depends on the case; otherwise the table of conditions decides.
     """
 
     code: str

@@ -1,7 +1,7 @@
-"""Debts: the deploys and deletions that a cluster missed while it was unreachable.
+"""Finds pending changes: the deploys and deletions that a cluster missed while it was unreachable. In names, `debt` and `owed`.
 
-Debts are not queued. They are computed from the deployed releases, the deletion orders and the ledger, so a debt is never paid
-twice, and a newer deploy replaces it.
+Pending changes are not queued. They are computed from the deployed releases, the deletion orders and the ledger, so none is
+applied twice, and a newer deploy replaces them.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -28,8 +28,8 @@ from failover.status import document
 class Debt:
     """The changes to one application that one cluster missed.
 
-    `lacking`: objects that it never got. `older`: objects that it has in another version. `obsolete`: objects to remove.
-    `waits_for`: why the debt cannot be paid now; "" if it can. `by_hand`: only a person's deploy pays it.
+    `lacking`: objects that the cluster never got. `older`: objects that it has in another version. `obsolete`: objects to
+    remove. `waits_for`: why the changes cannot be applied now; "" if they can. `by_hand`: only a person's deploy applies them.
     `promoted`: the cluster has no replicas of a Rollout that the other clusters have promoted, so it gets `older` too.
     """
 
@@ -44,7 +44,7 @@ class Debt:
 
     @property
     def sentence(self) -> str:
-        """`north-1 is owed 3 objects of site: …`."""
+        """Describes the pending changes and what they wait for."""
         if self.obsolete:
             why = self.waits_for or "they are being removed"
             return f"{self.cluster} still has {counted(len(self.obsolete), 'object')} of {self.application} to remove: {why}"
@@ -56,7 +56,7 @@ class Debt:
 
 
 def debts(context: Context) -> tuple[Debt, ...]:
-    """All debts, by application and cluster."""
+    """Returns all pending changes, by application and cluster."""
     if not context.releases.deployed and not context.releases.deletions.ordered:
         return ()
     known = context.policy.fleet.region_of
@@ -64,7 +64,7 @@ def debts(context: Context) -> tuple[Debt, ...]:
 
 
 def _obsolete(context: Context, known: Collection[ClusterName]) -> Iterator[Debt]:
-    """Debts from missed deletions."""
+    """Yields the pending changes from missed deletions."""
     if not context.releases.deletions.ordered:
         return
     identities = context.observed.identities
@@ -98,7 +98,7 @@ def _unread(context: Context, deletion: Deletion) -> str:
 
 
 def _lacking(context: Context, known: Collection[ClusterName]) -> tuple[Debt, ...]:
-    """Debts from missed deploys."""
+    """Returns the pending changes from missed deploys."""
     return tuple(
         debt
         for _, deployed in sorted(context.releases.not_deleted().items())
@@ -175,7 +175,7 @@ def _is_promoted_elsewhere(context: Context, deployed: Deployed, cluster: Cluste
 def _has_promoted(
     context: Context, deployed: Deployed, taken_mono: float | None, state: WorkloadState
 ) -> bool:
-    """A reading from before the application's last change may still show the promotion of the version before."""
+    """Whether the Rollout is promoted. Ignores an inventory from before the last change, which may show the previous version."""
     changed = max(deployed.at, context.history.changed_at.get(deployed.release.application, deployed.at))
     is_new = taken_mono is not None and context.now().wall_of(taken_mono) > changed
     return is_new and state.settled and not state.unpromoted
@@ -188,7 +188,7 @@ def _not_ours(context: Context, cluster: ClusterName) -> set[ObjectRef]:
 
 
 def _by_hand(context: Context, deployed: Deployed, cluster: ClusterName, uid: str) -> str:
-    """Why only another deploy by a person pays the debt; "" if automation may."""
+    """Returns why the pending changes need another deploy by a person; "" if automation may apply them."""
     application, observed = deployed.release.application, context.observed
     wanted = context.releases.wanted.get(application)
     if cluster in observed.identity_mismatches or (uid and observed.identities.get(cluster, uid) != uid):
@@ -219,7 +219,7 @@ def _not_stable(context: Context, cluster: ClusterName, then: str = "gets what i
 
 
 def owed_row(debt: Debt) -> document.Owed:
-    """The JSON form of a debt."""
+    """Returns the JSON form of a cluster's pending changes."""
     return {
         "cluster": debt.cluster,
         "application": debt.application,

@@ -1,7 +1,7 @@
-"""Finds DNS records that differ from what runs wrote, or from the policy's TTL: edited by hand, or missed by a provider that
-was down.
+"""Finds DNS drift: records that differ from what runs wrote, or from the policy's TTL.
 
-Differences are reported. Only a repair changes them.
+For example, a record was edited by hand, or a provider missed a change while it was down. Drift is only reported; a repair
+corrects it.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -58,7 +58,9 @@ def drifted(
 
 
 def _of(name: DNSName, held: RecordSet | None, intended: RecordSet | None) -> Iterator[str]:
-    """How one record set differs from the last one that a run wrote, and from the policy's TTL. A steered name is its owner's."""
+    """Describes how a record set differs from the last write and from the policy's TTL. Skips `steer` records, which another tool
+    owns.
+    """
     if name.steered or (held is not None and held.unwritable):
         return
     what = name.label
@@ -71,7 +73,7 @@ def _of(name: DNSName, held: RecordSet | None, intended: RecordSet | None) -> It
 
 
 def _is_edited(name: DNSName, held: RecordSet, written: RecordSet) -> bool:
-    """Weights are the owner's to set, but for those that a run has changed."""
+    """Whether the record set was edited after a run wrote it. The owner may set any weight that no run has changed."""
     if held.values != written.values or bool(held.weights) != bool(written.weights):
         return True
     return name.weighted and any(
@@ -114,7 +116,9 @@ def _unadopted(
 
 
 def _of_no_cluster(policy: Policy, zones: Mapping[ZoneName, ZoneState]) -> dict[ZoneName, tuple[str, ...]]:
-    """One sentence for each address that clients get and no cluster of the policy has, by zone: after a loss it would stay."""
+    """Returns, by zone, a warning for each served address that belongs to no cluster of the policy. A failover would not remove
+    it.
+    """
     known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     found: dict[ZoneName, tuple[str, ...]] = {}
     for application in policy.applications:
@@ -134,7 +138,7 @@ def _of_no_cluster(policy: Policy, zones: Mapping[ZoneName, ZoneState]) -> dict[
 def unprobed_names(
     policy: Policy, owned: frozenset[OwnedName], zone: ZoneName, state: ZoneState | None
 ) -> list[str]:
-    """Names of ours that hold an address of no cluster: whether their clients are served is unknown."""
+    """Returns the managed DNS names with an address that belongs to no cluster. Whether their clients are served is unknown."""
     known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     adopts = policy.zone(zone).adopt
     return [
@@ -160,7 +164,7 @@ def _held(record_set: RecordSet | None) -> str:
 
 @dataclass(slots=True)
 class DriftWatch:
-    """Reports each difference once, when it is seen for the second time. `seen`: whether it was reported, by sentence."""
+    """Reports each drift once, when it is seen for the second time. `seen`: by sentence, whether it was reported."""
 
     context: Context
     seen: dict[str, bool] = field(default_factory=dict)

@@ -1,8 +1,8 @@
-"""Compares the journal with what vantages remember of it: a restored or replaced journal lacks what they know (I28).
+"""Detects a restored or replaced journal, by comparing it with the latest entry that each vantage remembers (I28).
 
-A vantage cannot invent an entry. Each mark that it is told carries a seal that only a holder of this journal can make, so one
-vantage with a sealed mark is proof. A mark without one, as after the journal was replaced by a new one, takes two vantages: a
-single token must not stop automation.
+Vantages receive the entry's `mark` (fingerprint) with a `seal` (HMAC) that only a holder of this journal can make. So a vantage
+cannot invent an entry, and one sealed mark is proof. Without a valid seal, for example after the journal was replaced, two
+vantages are needed: a single token must not stop automation.
 """
 
 import hashlib
@@ -22,7 +22,7 @@ VANTAGES_NEEDED = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Claim:
-    """An entry that a vantage knows and this journal lacks. `holds`: what stands there instead."""
+    """An entry that a vantage knows and this journal lacks. `holds`: describes what the journal has instead."""
 
     head: int
     holds: str
@@ -42,7 +42,7 @@ class JournalHeadWatch:
         return f"{found}.{_seal(context.journal.origin, context.journal.head, found)}" if found else ""
 
     def hear(self, report: VantageReport) -> None:
-        """Compare what a vantage remembers. Requires a person's review if the journal lacks it; only the leader knows that."""
+        """Requires a person's review if the journal lacks the entry that vantages remember. Only the leader can judge that."""
         context, head = self._context, report.journal_head
         self._claims.pop(report.vantage, None)
         mark, _, seal = report.journal_mark.partition(".")
@@ -85,7 +85,7 @@ class JournalHeadWatch:
         )
 
     def _vantages_needed(self) -> int:
-        """Two, or the only one that there is besides the controller's own."""
+        """Returns how many vantages must back an unsealed claim: two, or one if only one runs outside the controllers."""
         return min(
             VANTAGES_NEEDED, sum(1 for item in self._context.policy.fleet.vantages if not item.controller)
         )
