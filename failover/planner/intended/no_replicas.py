@@ -34,9 +34,9 @@ def is_stopped(fleet: FleetView, application: Application) -> bool:
 
 
 def of_no_replicas(fleet: FleetView, application: Application) -> Iterator[Difference]:
-    """One difference if DNS sends clients to the fleet, and no cluster runs a workload that could answer them.
+    """Report drift if DNS sends clients to the fleet, and no cluster runs a workload that could answer them.
 
-    A run may pass through this state, as when it stops a single writer before it starts it elsewhere.
+    Nothing is reported during a run, which may for example stop a single writer before starting it elsewhere.
     """
     name, workloads = application.name, _answering(fleet, application) if application.dns else ()
     if not workloads or _is_busy(fleet, application):

@@ -102,7 +102,9 @@ def _is_outdated(fleet: FleetView, application: Application, cluster: ClusterNam
 
 
 def _can_scale_itself(fleet: FleetView, target: Target, cluster: ClusterName) -> bool:
-    """An autoscaler measures the load. While it is below its maximum and has all the replicas it asks for, they are enough."""
+    """Whether the cluster's autoscaler is below its maximum and has all its replicas ready. It measures the real load, so those
+    replicas are enough.
+    """
     state = fleet.state(cluster, target.ref)
     return (
         state is not None

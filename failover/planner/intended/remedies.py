@@ -14,13 +14,13 @@ from failover.planner.rebalance import plan_rebalance
 from failover.planner.target.room import Room
 
 NEED_CAPACITY = frozenset({"too-few-replicas", "misplaced-replicas", "name-holds"})
-"""A `sync` cannot end these while capacity is lacking."""
+"""Codes of drift that a `sync` cannot correct while capacity is lacking."""
 
 
 def without_futile_sync(
     fleet: FleetView, application: Application, differences: Sequence[Difference], room: Room
 ) -> Sequence[Difference]:
-    """The differences. If a `sync` would do nothing, they say what it waits for, and offer `failover explain` instead."""
+    """Return the drift. If a `sync` would do nothing, the affected entries say why, and suggest `failover explain` instead."""
     name, sync = application.name, f"failover sync {application.name}"
     waiting = [one for one in differences if one.code in NEED_CAPACITY and one.command == sync]
     if not waiting:

@@ -1,4 +1,6 @@
-"""Compares the replicas of each workload with its target."""
+"""Finds replica drift by comparing each workload with its target, and finds "starved" clusters, which have too few replicas for
+their clients.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -30,12 +32,18 @@ class Starved:
 
 
 def tells_its_load(target: Target) -> bool:
-    """False for a workload with one replica in each cluster: it needs that one to serve at all, however few clients it has."""
+    """Whether the baseline replicas indicate the load. One replica per cluster does not, because it is needed however few clients
+    there are.
+    """
     return any(count > 1 for count in target.replicas.resting.values())
 
 
 def starved_clusters(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Starved]:
-    """Only while a cluster is away, or replicas are stuck or have no room: others are starting. During a run, those count as ready."""
+    """Yield the clusters with too few ready replicas for their clients.
+
+    This applies only while a cluster awaits failback, or replicas are stuck or lack capacity. Otherwise the missing replicas
+    are just starting. During a run, starting replicas count as ready.
+    """
     busy = any(name == application.name for name, _ in fleet.snapshot.busy)
     for target in (one for one in targets.values() if one.others_away or one.stuck or one.no_room):
         states = {
@@ -65,9 +73,9 @@ def starved_clusters(fleet: FleetView, application: Application, targets: Target
 
 
 def lopsided_clusters(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Starved]:
-    """Clusters that rest with less than two thirds of the replicas that their share of the clients needs.
+    """Yield the clusters whose baseline is below two thirds of the replicas that their share of the clients needs.
 
-    Rounding excuses a cluster only while no other has a replica to spare.
+    A shortfall from rounding is ignored unless another cluster has a replica to spare.
     """
     clients = clients_in(fleet, application)
     for target in (one for one in targets.values() if clients.known and one.at_rest):
@@ -95,7 +103,7 @@ def unclear_replicas(targets: Targets) -> Iterator[str]:
 
 
 def of_replicas(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:
-    """`targets`: those that a `sync` would reach."""
+    """Yield an application's replica drift. `targets`: the replica counts that a `sync` would reach."""
     name, sync = application.name, f"failover sync {application.name}"
     torn = torn_now(fleet, application) if name not in fleet.unproven else {}
     for ref, target in targets.items():
@@ -121,7 +129,9 @@ def of_replicas(fleet: FleetView, application: Application, targets: Targets) ->
 
 
 def _barred(fleet: FleetView, application: Application, targets: Targets) -> Iterator[Difference]:
-    """Clusters in which replicas rest, and which a `sync` cannot give the workload. Only a deploy can take objects over."""
+    """Report a cluster that has baseline replicas, but in which `sync` cannot create the workload. Only a deploy can take objects
+    over.
+    """
     name = application.name
     for target in (one for one in targets.values() if one.counted and name not in fleet.unproven):
         for cluster in target.goal:
@@ -138,7 +148,9 @@ def _barred(fleet: FleetView, application: Application, targets: Targets) -> Ite
 
 
 def _of_workload(fleet: FleetView, application: Application, target: Target) -> tuple[str, str] | None:
-    """The code and the sentence. Replicas that were prepared on suspicion are no difference: automation removes them."""
+    """Return the code and sentence of a workload's drift, or None. Pre-scaled replicas are not drift, because automation removes
+    them.
+    """
     name, ref, changes = application.name, target.ref, list(changes_of(fleet, target))
     if not target.counted:
         return None

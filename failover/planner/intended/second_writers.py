@@ -13,7 +13,9 @@ from failover.planner.moves.losses import is_single_writer
 
 
 def of_second_writers(fleet: FleetView, application: Application) -> Iterator[Difference]:
-    """One difference for each such workload. No run ends it, because only a person knows which copy has the right data."""
+    """Report each single writer that runs in too many clusters. No run corrects this, because only a person knows which instance
+    has the right data.
+    """
     for workload in (one for one in application.workloads if is_single_writer(fleet, one)):
         clusters = sorted(rule.cluster for rule in workload.placement)
         running = [one for one in clusters if _runs_in(fleet, application, workload, one)]

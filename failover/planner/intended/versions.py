@@ -1,4 +1,7 @@
-"""Brings clusters to the intended version of an application, in a failback or a `sync`. Drift of single fields is left to a deploy."""
+"""Plans a "renewal": updating clusters to an application's desired version during a failback or a `sync`.
+
+Drift of single fields is left to a deploy.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -27,7 +30,7 @@ VERSION = "version"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Renewal:
-    """The work on objects in each cluster that lacks the intended version. `refusals`: of those that cannot get it."""
+    """The object changes for each cluster that lacks the desired version. `refusals`: why some clusters cannot get that version."""
 
     version: str = ""
     clusters: dict[ClusterName, ClusterSteps] = field(default_factory=dict)
@@ -52,7 +55,7 @@ def intended_release(fleet: FleetView, application: Application) -> Release | No
 
 
 def lacking_in(fleet: FleetView, application: Application, cluster: ClusterName) -> list[WantedObject]:
-    """The lasting objects of the intended version that a reading since its last run found missing there."""
+    """Return the desired objects, except Jobs and hooks, that were found missing in the cluster since the application's last run."""
     changed, now = fleet.snapshot.changed_at.get(application.name), fleet.snapshot.now
     if changed is not None and any(
         seen.cluster == cluster and seen.taken_mono is not None and now.wall_of(seen.taken_mono) < changed
@@ -69,7 +72,9 @@ def plan_renewal(
     clusters: Iterable[ClusterName],
     growing: Collection[ClusterName],
 ) -> Renewal:
-    """A `growing` cluster that only lacks objects gets them with its replicas, as in an incident."""
+    """Plan the update of these clusters. A `growing` cluster that only lacks objects is skipped: it gets them with its replicas,
+    as in an incident.
+    """
     release = intended_release(fleet, application)
     if release is None:
         return Renewal()
@@ -104,7 +109,9 @@ def with_newer_version(fleet: FleetView, application: Application) -> list[Clust
 def _without_newer(
     fleet: FleetView, application: Application, newer: Sequence[ClusterName], clusters: set[ClusterName]
 ) -> Iterator[Refusal]:
-    """The store cannot bring a version that it does not know, and it must not bring its older one."""
+    """Refuse clusters that lack a version deployed after the store's backup. The store does not have that version, and must not
+    deploy its older one.
+    """
     for cluster in sorted(clusters.difference(newer)):
         sentence = (
             f"{cluster} lacks the version of {application.name} that {some(newer)} got after the store's backup: "
@@ -148,7 +155,9 @@ def _refusal(fleet: FleetView, due: Release, reading: ClusterObjects) -> Refusal
 def renewal_steps(
     fleet: FleetView, application: Application, renewal: Renewal, after: ReplicaCounts, grow: Sequence[Step]
 ) -> tuple[list[Step], list[Step]]:
-    """(the changes of objects, followed by `grow` with the objects that each step needs; the waits for the rollouts)."""
+    """Return two lists: the object changes followed by the `grow` steps, each now waiting for its objects; and the waits for the
+    rollouts.
+    """
     build = Builder(application=application.name)
 
     def with_objects(step: Step) -> Step:

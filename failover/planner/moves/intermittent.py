@@ -1,4 +1,4 @@
-"""Decides how many replicas must be ready elsewhere before clients leave clusters that fail only for a part of them."""
+"""Decides how many replicas must be ready elsewhere before traffic leaves clusters that fail only some of their requests."""
 
 from dataclasses import replace
 
@@ -8,10 +8,11 @@ from failover.model.policy import Application, OnShortage
 def with_floor_for_partial_outage(
     application: Application, *, lost: int, demand: int, failing_percent: int
 ) -> Application:
-    """The application with the rules that hold for such a move; unchanged for clusters that are down.
+    """Return the application with the floor for a partial outage, or unchanged if the sources are fully down.
 
-    Fewer replicas may be missing elsewhere than requests fail now, and nothing moves before, whatever `floor` and `onShortage` say.
-    `lost`: replicas of the sources that the demand needs.
+    Whatever `floor` and `onShortage` say, traffic moves only once the share of missing replicas is at most the share of failing
+    requests. For example, if half of the fleet fails 40 % of its requests, the floor is 80 %. `lost`: replicas of the sources
+    that the demand needs.
     """
     if failing_percent >= 100:
         return application

@@ -1,4 +1,6 @@
-"""Counts the replicas that each workload loses with the sources, and finds the clusters that may take them."""
+"""Counts the replicas that each workload loses with the `sources`, the clusters being left, and finds the clusters that may
+replace them.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -130,7 +132,7 @@ def placement_requests(
 def _left_for_good(
     fleet: FleetView, application: Application, targets: Eligibility
 ) -> frozenset[ClusterName]:
-    """Clusters that a run has moved away from, that have no clients, and that cannot get any or fail the check."""
+    """Return the clusters that await failback, have no clients, and either cannot get any or fail the application's check."""
     failing = failing_clusters(fleet, application) if FAILING_CHECK not in fleet.request.overrides else {}
     moved = {
         cluster
@@ -236,7 +238,9 @@ def _not_replaced(fleet: FleetView, application: Application, workload: Workload
 
 
 def may_move_writers(fleet: FleetView) -> bool:
-    """Automation never moves a single writer. A person drains it, or names the rule."""
+    """Whether the plan may move single writers: only in a person's drain, or with `--override single-writer`. Automation never
+    does.
+    """
     request = fleet.request
     if request.keep_running:  # a single writer moves only by being stopped
         return False
@@ -246,7 +250,7 @@ def may_move_writers(fleet: FleetView) -> bool:
 
 
 def is_single_writer(fleet: FleetView, workload: Workload) -> bool:
-    """The policy says so, or it says nothing and an object mounts a volume that only one node may write."""
+    """Whether the policy declares a single writer, or says nothing and the workload mounts a volume that only one node may write."""
     states = (fleet.state(rule.cluster, workload.ref) for rule in workload.placement)
     return workload.has_single_writer(by_volume=any(state and state.single_writer for state in states))
 
@@ -316,9 +320,10 @@ def _was_emptied(
 def _further_from_clients(
     fleet: FleetView, application: Application, workload: Workload, targets: Eligibility
 ) -> dict[ClusterName, int]:
-    """Replacements go where the clients go: then to standbys and to each reserve in its turn, and last where no name leads.
+    """Rank clusters so that replacement replicas go where the clients go. A higher number comes later.
 
-    A reserve that runs the workload has its turn before an empty one.
+    Clusters with clients come first, then standby clusters and each reserve in turn, and last those that no DNS name lists. A
+    reserve that runs the workload comes before an empty one.
     """
     found = standby_turns(fleet, application)
     if not application.dns or not (clients := clients_in(fleet, application)).known:

@@ -100,7 +100,7 @@ def _serves_more(
 
 
 def _carry(fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]) -> bool:
-    """Whether these clusters alone end with the floor."""
+    """Whether these clusters alone have enough replicas after the move to meet the floor."""
     need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
     after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
     shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
@@ -110,7 +110,7 @@ def _carry(fleet: FleetView, application: Application, move: Move, clusters: Col
 
 
 def _holds_no_replica(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
-    """By the last inventory, however old, the application's workloads stand there with 0 replicas or do not exist."""
+    """Whether the last inventory, however old, shows all the application's workloads in the cluster as absent or at 0 replicas."""
     refs = [one.ref for one in application.workloads if fleet.was_inspected(cluster, one.ref)]
     unread = any(fleet.unread(cluster, one.ref) for one in application.workloads)
     return (

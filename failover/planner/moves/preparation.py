@@ -1,7 +1,8 @@
-"""Plans extra replicas in other clusters before a loss is confirmed, and their removal after a false alarm.
+"""Plans pre-scaling ("preparation"): extra replicas in other clusters before a loss is confirmed, and their removal after a false
+alarm.
 
-A preparation is the part of the following evacuation that takes nothing away: it uses free room only, sheds nothing, starts
-no single writer and changes no name.
+Pre-scaling is the part of an evacuation that takes nothing away. It uses only free capacity, sheds nothing, starts no single
+writer and changes no DNS record.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -86,9 +87,9 @@ def _with_needs_among(steps: Iterable[ScaleStep]) -> tuple[Step, ...]:
 
 
 def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[RunId, Plan]]) -> Plan:
-    """The plan that brings the applications of these preparations back to their target. It only removes.
+    """Plan the removal of the replicas that these pre-scaling runs added. The plan only scales down.
 
-    An application waits, with a reason, while one of the clusters cannot be changed.
+    An application is left out, with a reason, while one of its pre-scaled clusters cannot be changed.
     """
     known = {entry.name for entry in policy.fleet.clusters}
     sources = tuple(sorted({name for _, plan in runs for name in plan.sources if name in known}))
