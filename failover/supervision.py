@@ -1,4 +1,6 @@
-"""Starts background tasks so that none dies in silence. A task whose result its starter awaits needs none of this."""
+"""Starts background tasks and reports their errors, so that none fails unnoticed. A task that its caller awaits does not need
+this.
+"""
 
 import asyncio
 import threading
@@ -21,7 +23,7 @@ def to_the_log(error: Exception) -> None:
 def start_task(
     work: Callable[[], Awaitable[object]], report: Report = to_the_log, *, restart: bool = False
 ) -> asyncio.Task[None]:
-    """Runs `work`, and reports an unexpected error. `restart`: it then begins again, after a pause that doubles."""
+    """Runs `work` as a task and reports unexpected errors. With `restart`, reruns it after an error, with exponential backoff."""
     return asyncio.ensure_future(_supervise(work, report, restart))
 
 

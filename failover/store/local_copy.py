@@ -1,4 +1,7 @@
-"""One machine's copy of a store on etcd. It has the tables of the SQLite store, but another name and mark: no controller can lead from it."""
+"""Keeps a controller's local SQLite copy of a store on etcd.
+
+The copy has the tables of the SQLite store, but a different file name and `application_id`, so no controller can lead from it.
+"""
 
 import asyncio
 import json
@@ -33,7 +36,7 @@ StoredDocument = tuple[str, int, str]
 
 
 class LocalCopy:
-    """Its methods raise StoreError."""
+    """The local copy's database file. The methods raise StoreError."""
 
     def __init__(self, directory: Path) -> None:
         self.path = directory / COPY_FILE
@@ -73,7 +76,7 @@ class LocalCopy:
         await self.run(lambda database: self.reserve.write(database, lambda: write(database)))
 
     async def volume(self) -> Space:
-        """Also makes the reserve anew once the disk has room for it."""
+        """Returns the volume's usage, and recreates the disk reserve once there is enough free space."""
 
         def measure(database: sqlite3.Connection) -> Space:
             self.reserve.keep(time.monotonic())
@@ -91,7 +94,7 @@ class LocalCopy:
         await self._write(lambda database: delete_until(database, until))
 
     async def begin_after(self, deleted: SealedSegment) -> None:
-        """For a copy that lacks entries which the other controllers have deleted."""
+        """Starts the copy's journal after the entries that the other controllers have already deleted."""
         await self._write(lambda database: begin_after(database, deleted, genesis(install_id_of(database))))
 
     async def sealed_until(self) -> int:
@@ -117,14 +120,14 @@ class LocalCopy:
         return str(row[0]) if row else ""
 
     async def begin(self, install_id: str, attached: int) -> None:
-        """`attached`: the epoch of the store's last attach, or 0."""
+        """Initializes the copy for an installation. `attached` is the epoch of the store's last attach, or 0."""
         rows = (("install_id", install_id), (ATTACHED_KEY, str(attached)))
         await self._write(
             lambda database: database.executemany("INSERT OR IGNORE INTO meta VALUES (?, ?)", rows)
         )
 
     async def add_lines(self, lines: Sequence[Line]) -> None:
-        """Skips those that it has. Raises StoreDoubt if the others do not continue its chain."""
+        """Appends the lines that the copy lacks. Raises StoreDoubt if they do not continue its hash chain."""
 
         def add(database: sqlite3.Connection) -> None:
             head, digest = _head(database)
@@ -146,7 +149,7 @@ class LocalCopy:
         )
 
     async def note_state(self, state: dict[str, Any], lease: tuple[Any, ...] | None = None) -> None:
-        """For readers: how the copy stands, and a row of the table `leadership`."""
+        """Records the copy's sync state for readers, and optionally a row of the table `leadership`."""
 
         def note(database: sqlite3.Connection) -> None:
             database.execute(

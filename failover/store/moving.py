@@ -1,4 +1,7 @@
-"""Moves a state directory from one kind of store to the other: to etcd at a start with `--store` or by an attach, and away from it by a detach or a backup."""
+"""Converts a state directory between a standalone SQLite store and a local copy of a store on etcd.
+
+A start with `--store` or an attach converts to etcd. A detach or a backup produces a standalone store.
+"""
 
 import os
 import sqlite3
@@ -43,9 +46,9 @@ def detached_from(state: Path) -> str:
 
 
 async def follow_store(state: Path, address: EtcdAddress) -> bool:
-    """Makes the directory follow this store. False if it was detached from it, and stays so. Raises StoreError.
+    """Makes the directory a local copy of the store at `address`. Returns False if it was detached from that store and stays so.
 
-    A store of its own is set aside, once etcd has all of it.
+    An existing standalone store is moved aside, provided that etcd has all of it. Raises StoreError.
     """
     finish_detach(state)
     try:
@@ -88,9 +91,9 @@ def set_aside(file: Path) -> None:
 
 
 def detach(state: Path, prefix: str, epoch: int, documents: dict[str, str]) -> None:
-    """Turns the copy itself into a store, whose next leader has an epoch above this one. It blocks. Raises StoreError.
+    """Converts the local copy in place to a standalone store whose next epoch is above `epoch`. Blocks. Raises StoreError.
 
-    One small transaction decides it, so it also works on a volume that is nearly full.
+    The conversion is one small transaction, so it also works on a nearly full volume.
     """
 
     def convert() -> None:
@@ -141,7 +144,7 @@ def finish_detach(state: Path) -> None:
 
 
 def become_copy(state: Path, epoch: int, mark: str) -> None:
-    """Makes a detached store the copy of its attach, and sets the store aside, last. It blocks. Raises StoreError, OSError."""
+    """Creates a local copy from a detached store during an attach, then moves the store aside. Blocks. Raises StoreError, OSError."""
     set_aside(state / COPY_FILE)
     with _new_store(state / FILE_NAME, state, COPY_FILE) as copy:
         copy.execute(FORGET_DETACH)
@@ -153,9 +156,10 @@ def become_copy(state: Path, epoch: int, mark: str) -> None:
 
 
 def back_up(state: Path, target: Path, **amended: Callable[[str], str]) -> tuple[int, str]:
-    """Copies either kind into an SQLite store that nobody leads, also while a controller runs. Returns the end of its journal.
+    """Copies either kind of store to a SQLite store without a leader, even while a controller runs. Returns the journal's head.
 
-    `amended`: for documents, their text in the copy from that in the source, which is "" for none. Raises NoStore, UsageError, StoreError.
+    `amended`: for each document key, a function from the source's text ("" if missing) to the backup's text. Raises NoStore,
+    UsageError, StoreError.
     """
     with open_reader(state) as reader:
         backend, install_id = backend_of(state), reader.install_id()
@@ -180,7 +184,7 @@ def _mark_as(database: sqlite3.Connection, application_id: int) -> None:
 
 @contextmanager
 def _new_store(source: Path, state: Path, name: str = FILE_NAME) -> Iterator[sqlite3.Connection]:
-    """The directory gets it whole or not at all, with what the block changes."""
+    """Copies a database, yields the copy for changes, and then moves it into `state` atomically."""
     draft = state / f".{name}.draft"
     try:
         state.mkdir(mode=0o700, parents=True, exist_ok=True)

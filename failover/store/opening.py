@@ -1,6 +1,4 @@
-"""Opens the database file: creates it completely or not at all, checks it, and translates SQLite's errors into
-sentences.
-"""
+"""Creates the SQLite database file atomically, opens and checks it, and translates SQLite errors into actionable messages."""
 
 import asyncio
 import errno
@@ -90,7 +88,7 @@ def _fill(draft: Path, statements: Sequence[str]) -> None:
 
 
 def _publish(draft: Path, path: Path) -> None:
-    """If two controllers start at once, the file of the first one stays."""
+    """Links the draft to its final name. If two controllers start at once, the first controller's file wins."""
     try:
         path.hardlink_to(draft)
     except FileExistsError:
@@ -208,7 +206,7 @@ async def in_store_thread(thread: Executor, function: Callable[[], T], path: Pat
 
 
 def translated(error: sqlite3.Error, path: Path) -> StoreError:
-    """Our error for SQLite's: what is wrong, and what to do."""
+    """Converts a SQLite error into a StoreError that says what is wrong and what to do."""
     name = getattr(error, "sqlite_errorname", "") or ""
     if name.startswith(("SQLITE_BUSY", "SQLITE_LOCKED")):
         return StoreUnavailable(

@@ -1,4 +1,7 @@
-"""Whether a process of this machine still lives: not by its pid alone, which is recycled, and means nothing elsewhere."""
+"""Checks whether a local process is still alive, by boot id, pid namespace and start time.
+
+A pid alone is not enough, because pids are reused and mean nothing on another machine.
+"""
 
 import os
 from pathlib import Path
@@ -15,18 +18,18 @@ def boot_id() -> str:
 
 
 def identity(process: int) -> str:
-    """`<pid namespace>/<start time in ticks since boot>`, "" where the process is not there or the kernel does not tell.
+    """Returns `<pid namespace>/<start time in ticks since boot>`, or "" if the process or that information is missing.
 
-    The namespace belongs to it: two containers of one machine share its boot id, and neither sees the other's processes.
+    The namespace is needed because two containers on one machine share a boot id but cannot see each other's processes.
     """
     space, ticks = _pid_namespace(), _start_ticks(process)
     return f"{space}/{ticks}" if space and ticks else ""
 
 
 def provably_gone(boot: str, process: int, recorded: str) -> bool:
-    """Only a process of this very boot and pid namespace can be proven gone; the rest is unknown, which is not gone.
+    """Whether a process has certainly ended. Always False for a process of another boot or pid namespace.
 
-    `recorded`: what `identity` said of it while it lived.
+    `recorded`: the result of `identity` while the process was alive.
     """
     space, _, ticks = recorded.partition("/")
     if boot != boot_id() or not ticks or space != _pid_namespace():

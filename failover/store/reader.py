@@ -1,6 +1,6 @@
-"""Opens a state directory for reading, whatever kind of store is in it, with or without a controller.
+"""Opens a state directory for reading, with either kind of store and with or without a running controller.
 
-`failover status` has 0.3 s: nothing heavy is imported here.
+Imports nothing heavy, because `failover status` must finish in 0.3 s.
 """
 
 from pathlib import Path

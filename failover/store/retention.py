@@ -1,4 +1,7 @@
-"""Deletes the oldest segments. One empty segment takes their place, and keeps the hash with which the chain goes on."""
+"""Enforces journal retention by deleting the oldest segments (compressed batches of entries).
+
+One empty segment replaces them and keeps their last hash, from which the hash chain continues.
+"""
 
 import sqlite3
 from datetime import datetime
@@ -8,7 +11,7 @@ from failover.store.schema import SCHEMA_VERSION, migrate
 from failover.store.segments import SealedSegment, segment_after, unpacked
 
 SEGMENTS_AT_ONCE = 10
-"""So a clock that is wrong for an hour does not cost the whole journal."""
+"""Limits each deletion, so that a clock that is wrong for an hour cannot erase the whole journal."""
 
 
 def deleted_until(connection: sqlite3.Connection) -> tuple[int, str]:

@@ -12,11 +12,11 @@ APPLICATION_ID = 0x46414C56  # "FALV": marks a database of failover
 COPY_FILE = "copy.db"
 COPY_ID = 0x46414C43  # "FALC": marks a copy of a store on etcd
 COPY_STATE_KEY, DETACHED_KEY = "copy", "detached"
-"""In the table `meta`: of a copy, how it stands; of a store that was a copy, the prefix that it was detached from."""
+"""Keys in the table `meta`: a local copy's sync state, and the etcd prefix that a detached store came from."""
 AT_DETACH_KEY = "at-detach/"
-"""Likewise, of a detached store: begins the key of each document that the detach has replaced, with its text before that."""
+"""The key prefix in `meta` under which a detached store keeps the previous text of each document that the detach replaced."""
 ATTACHED_KEY, ATTACHING_KEY = "attached", "attaching"
-"""In the table `meta` of a copy: the epoch of the last attach before it began; the mark in etcd of the attach that has made it."""
+"""Keys in a local copy's `meta`: the epoch of the last attach before the copy began, and the etcd mark of the attach that made it."""
 
 _V1 = (
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT",
@@ -74,4 +74,4 @@ def migrate(connection: sqlite3.Connection, version: int = UNSEALED_VERSION) -> 
 
 
 CONFINEMENT_FILE = "pushed-policy.json"
-"""In the state directory while its policy is the store's: commands without a controller load it as the controller does."""
+"""This file exists while the policy comes from the store, so commands without a controller load the policy as the controller does."""

@@ -1,7 +1,7 @@
-"""Keeps the older entries of the journal in compressed segments, in the same database file as the recent ones.
+"""Compresses ("seals") older journal entries into segments, in the same database file as the recent entries.
 
-A segment stores no hash for each entry, because hashes do not compress. Reading it computes them again, and the last one must equal
-the segment's own. So every reading verifies the segment.
+A segment omits per-entry hashes, because hashes do not compress. Each read recomputes them and compares the last with the
+segment's own hash, which verifies the segment.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ RECENT_ENTRIES = 5000
 """The number of latest entries that are never compressed."""
 SEGMENT_ENTRIES, SEGMENT_BYTES = 2000, 4 << 20
 PRESET = 2
-"""Of LZMA: a dictionary of 2 MiB, which spans about a dozen deploys."""
+"""The LZMA preset. Its 2 MiB dictionary spans about a dozen deploys."""
 ROWS_AT_ONCE = 100
 RunInDatabase = Callable[[Callable[[sqlite3.Connection], Any]], Awaitable[Any]]
 """Runs a function in the thread that owns a connection."""
@@ -42,12 +42,12 @@ class SealedSegment:
 
     @property
     def is_deleted(self) -> bool:
-        """Whether it only stands for the entries that a retention has deleted."""
+        """Whether this is the empty placeholder for entries that retention has deleted."""
         return self.first == 1 and not self.data
 
 
 def packed(lines: Sequence[Line]) -> SealedSegment:
-    """Raises StoreDoubt if the lines break the hash chain, or do not come back from the segment."""
+    """Compresses lines into a segment. Raises StoreDoubt if they break the hash chain or cannot be read back."""
     first, last = lines[0], lines[-1]
     if fault := verify(lines, first_previous=first.previous_hash, first_sequence=first.sequence):
         raise StoreDoubt(f"the journal's hash chain is broken: {fault.sentence}")
@@ -60,7 +60,7 @@ def packed(lines: Sequence[Line]) -> SealedSegment:
 
 @lru_cache(maxsize=1)  # readers ask for smaller pages than a segment
 def unpacked(segment: SealedSegment) -> tuple[Line, ...]:
-    """Raises StoreDoubt."""
+    """Decompresses and verifies a segment. Raises StoreDoubt."""
     if segment.is_deleted:
         return ()
     lines, previous = list[Line](), segment.previous_hash
@@ -88,7 +88,7 @@ def text_of_segment(segment: SealedSegment) -> str:
 
 
 def segment_in(text: str) -> SealedSegment:
-    """Raises StoreDoubt."""
+    """Parses the output of `text_of_segment`. Raises StoreDoubt."""
     try:
         first, last, previous_hash, digest, data = json.loads(text)
         return SealedSegment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
@@ -118,7 +118,7 @@ def select_lines(connection: sqlite3.Connection, after: int, run: str | None, li
 
 @contextmanager
 def one_moment(connection: sqlite3.Connection) -> Iterator[None]:
-    """Otherwise entries could move into a segment between two queries."""
+    """Reads from one snapshot, so that entries cannot move into a segment between two queries."""
     begins = not connection.in_transaction
     if begins:
         connection.execute("BEGIN")
@@ -160,7 +160,7 @@ def sealed_end(connection: sqlite3.Connection) -> tuple[int, str]:
 
 
 def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
-    """As many entries as one segment holds."""
+    """Returns the entries that follow `after`, up to the size of one segment."""
     lines, size = list[Line](), 0
     while page := select_lines(connection, lines[-1].sequence if lines else after, None, ROWS_AT_ONCE):
         for line in page:
@@ -172,7 +172,7 @@ def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
 
 
 def next_segment(connection: sqlite3.Connection, after: int) -> SealedSegment | None:
-    """For another machine: the entries that follow, whether they are sealed here or not. Raises StoreDoubt."""
+    """Returns the entries that follow `after` as a segment for another machine, sealed here or not. Raises StoreDoubt."""
     if (segment := segment_after(connection, after)) is not None:
         unpacked(segment)  # a damaged copy leaves the answer to another controller
         return segment
@@ -199,7 +199,7 @@ def _oldest_if_due(connection: sqlite3.Connection) -> list[Line]:
 
 
 def keep_segment(connection: sqlite3.Connection, segment: SealedSegment, runs: set[str]) -> None:
-    """Inside one transaction, so a crash leaves the entries in exactly one place. The first segment also migrates the file."""
+    """Replaces entries with their segment, within one transaction to be crash-safe. The first segment also migrates the file."""
     migrate(connection, SCHEMA_VERSION)
     last, digest = sealed_end(connection)
     if last >= segment.first:  # another process has sealed them meanwhile

@@ -86,9 +86,9 @@ class SQLiteStore:
         busy_timeout_ms: int = BUSY_TIMEOUT_MS,
         reserve_bytes: int = RESERVE_BYTES,
     ) -> "SQLiteStore":
-        """Open or create `failover.db` in a directory (mode 0700), and check it.
+        """Opens or creates `failover.db` in a directory (mode 0700), and checks it.
 
-        Raises StoreUnavailable (locked, full, read-only) and StoreDoubt (truncated, damaged, newer, not ours).
+        Raises StoreUnavailable (locked, full, read-only) and StoreDoubt (truncated, damaged, newer, another program's).
         """
         store = cls(
             directory / FILE_NAME, clock, busy_timeout_ms=busy_timeout_ms, reserve_bytes=reserve_bytes
@@ -108,7 +108,7 @@ class SQLiteStore:
         self._file = self._path.stat()
 
     def _require_same_file(self) -> None:
-        """SQLite goes on writing to a file that was deleted. No restart and no other process would find those entries (I28)."""
+        """Raises if the file was deleted or replaced. SQLite would keep writing entries that no other process could find (I28)."""
         try:
             same = self._file is None or os.path.samestat(self._file, self._path.stat())
         except OSError:

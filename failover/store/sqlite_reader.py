@@ -1,4 +1,4 @@
-"""Reads an SQLite store without changing it: beside a controller that writes, after a dead one, in a read-only directory."""
+"""Reads a SQLite store without changing it. Works while a controller writes, after a crash, and in a read-only directory."""
 
 import json
 import sqlite3
@@ -53,7 +53,7 @@ class SQLiteReader:
         return self._plain(row[0][0], f"document {key}") if row else None
 
     def leader(self) -> dict[str, Any] | None:
-        """Who acts: holder, epoch, process, expiry (wall), released, and whether the process is provably gone."""
+        """Returns the leader's holder, epoch, process, wall-clock expiry, whether it released the lease, and whether it is gone."""
         rows = self._query(
             "SELECT epoch, holder, boot_id, process, process_identity, expires_wall, released FROM leadership",
             (),
@@ -125,7 +125,9 @@ class SQLiteReader:
 
 
 def _connect(path: Path) -> sqlite3.Connection:
-    """Read-only beside any writer. Where even the write-ahead log's index cannot be made, there is no log to read either."""
+    """Opens the file read-only, even during writes. Without a write-ahead log, falls back to `immutable`, which needs no log
+    index.
+    """
     options = ["mode=ro"]
     if not path.with_name(f"{path.name}-wal").exists():
         options.append("mode=ro&immutable=1")

@@ -1,6 +1,6 @@
 """Reads the status and the journal from a store, for commands and for the live page.
 
-`failover status` has 0.3 s: nothing heavy is imported here.
+Imports nothing heavy, because `failover status` must finish in 0.3 s.
 """
 
 from collections.abc import Iterator

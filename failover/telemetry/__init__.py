@@ -1,6 +1,6 @@
 """Sinks for telemetry events: log lines and Prometheus metrics. They never raise and never block the caller.
 
-May not live here: which events there are, and which of them page somebody (controller).
+The `controller` package decides which events exist and which of them page.
 """
 
 from failover.telemetry.sinks import Fan, LogSink, MetricsSink

@@ -17,7 +17,7 @@ SURVIVES_PREFIX = "survives:"
 QUOTA, LEFT_PREFIX = "zone.quota", "left:"
 """The event about the quotas of a DNS provider, and its fields with what is left of each."""
 BLIND, SEES_AGAIN, LED_NO_MORE = "blind", "blind.over", "leader.lost"
-"""Events about what the controller cannot see; and the one after which another controller tells of it."""
+"""Events for the start and end of a monitoring gap, and for lost leadership, after which the new leader reports the gaps."""
 UNKNOWN = "unknown"
 SECRET_WORDS = ("token", "secret", "password", "key", "authorization")
 

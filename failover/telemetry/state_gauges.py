@@ -1,4 +1,4 @@
-"""Gauges of the present: conditions, verdicts, replicas, databases, drills, and whether a controller acts."""
+"""Prometheus gauges for the current state: conditions, verdicts, replicas, databases, drills, and whether a controller leads."""
 
 from prometheus_client import CollectorRegistry, Gauge
 
@@ -31,12 +31,12 @@ OF_DRILLS = {
 
 
 def _labels(what: str, name: str) -> list[str]:
-    """The name of a member of etcd is not ours, and may have a slash."""
+    """Splits a name into label values at slashes, except an etcd member's name, which may itself contain a slash."""
     return [name] if what == "quota" else name.split("/")
 
 
 class StateGauges:
-    """Follows the events of conditions and figures. A series ends with what it measures."""
+    """Updates the gauges from condition and `FIGURES` events. Removes a series when its subject disappears."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         def gauge(name: str, about: str, *labels: str) -> Gauge:

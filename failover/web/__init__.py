@@ -1,4 +1,4 @@
-"""The controller's HTTP API, for vantages and clusters over TLS and for commands over a Unix socket, and its clients.
+"""The controller's HTTP API and its clients: over TLS for vantages and clusters, and over a Unix socket for commands.
 
-May not live here: decisions. Every request ends in the controller.
+This package makes no decisions. It passes every request to the controller.
 """
