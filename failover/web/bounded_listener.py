@@ -1,8 +1,8 @@
-"""Listens on a TCP port that strangers reach too, and limits what they can take up.
+"""Listens on a TCP port that untrusted clients can reach, and limits the resources of unauthenticated connections.
 
-A *stranger* is a connection that has not yet shown a valid token. Strangers have little time and few places, and a newcomer
-takes the place of the one that has waited longest. So silent connections neither use up the file limit, which would end every
-probe, nor keep a vantage out.
+A "stranger" is a connection that has not yet shown a valid token, a "guest" is a token's owner, and a "neighbour" is a source
+address. Strangers are limited in time and number, and a new one evicts the oldest. Idle connections therefore cannot lock a
+vantage out, or exhaust the file descriptors that every probe needs.
 """
 
 import asyncio
@@ -26,23 +26,23 @@ from failover.supervision import cancel_and_wait, start_task
 
 STRANGERS_MAX = 256
 NEIGHBOUR_MAX = 64
-"""Strangers from one address. Both limits also hold for new connections in a second: a TLS handshake costs processor time."""
+"""The most unauthenticated connections per address. Both limits also cap new connections per second, as TLS handshakes cost CPU."""
 FILES_SHARE = 8
-"""Strangers get at most this part of the file limit."""
+"""Unauthenticated connections get at most the file descriptor limit divided by this number."""
 HANDSHAKE_S = 5.0
 STRANGER_S = 10.0
-"""From the connection to the first valid token."""
+"""The time that a new connection has to present a valid token."""
 GUEST_MAX = 8
-"""Connections for one token. A vantage uses two."""
+"""The most connections per token. A vantage uses two."""
 IDLE_S = 75.0
 """A vantage closes its own idle connections after 15 s."""
 LINGERING_S = 2.0
-"""For the rest of a body that was refused."""
+"""How long the rest of a refused request body is still read."""
 SHUTDOWN_S = 2.0
 BACKLOG = 1024
 SWEEP_S = 1.0
 CROWD_MIN, CROWD_S = 100, 60.0
-"""So many strangers turned away in a minute are told."""
+"""Rejecting this many unauthenticated connections in a minute is reported."""
 NEIGHBOURS_COUNTED = 1000
 
 Protocol = Any
@@ -51,7 +51,7 @@ Protocol = Any
 
 @dataclass(slots=True, eq=False)
 class _Connection:
-    """`last_mono`: when it came, or last showed a token. `guest`: whose token that was, "" for a stranger."""
+    """One connection. `last_mono`: when it opened or last showed a token. `guest`: the token's owner, or "" if unauthenticated."""
 
     neighbour: str
     last_mono: float
@@ -161,7 +161,7 @@ class BoundedListener:
         self._connections[protocol] = _Connection(neighbour, now, greeting)
 
     def _make_room(self, neighbour: str) -> None:
-        """Turn away the stranger that has waited longest: of this neighbour, or of the one that has most."""
+        """At a limit, closes the oldest unauthenticated connection from this address, or else from the address that has the most."""
         strangers = self._strangers()
         counts = Counter(self._connections[item].neighbour for item in strangers)
         if counts[neighbour] < self._neighbour_max:
@@ -208,7 +208,7 @@ class BoundedListener:
             self._turned_away[neighbour] += 1
 
     async def _sweep(self) -> None:
-        """Every second: end what waits for too long, and forget what has ended."""
+        """Every second, closes connections that have not authenticated in time, and forgets closed connections."""
         loop = asyncio.get_running_loop()
         while True:
             await asyncio.sleep(SWEEP_S)
@@ -229,7 +229,7 @@ LISTENER = web.AppKey("listener", BoundedListener)
 
 
 def welcome(request: web.Request, guest: str, places: int = GUEST_MAX) -> None:
-    """Note that a request has shown a valid token, which `guest` names: its connection may stay, as one of `places`."""
+    """Marks a request's connection as authenticated by `guest`, who may keep up to `places` connections."""
     listener = request.app.get(LISTENER)
     if listener is not None:
         listener.welcome(request.protocol, guest, places)
@@ -251,7 +251,7 @@ def _is_open(protocol: Protocol) -> bool:
 
 
 def _neighbour(address: str) -> str:
-    """What counts as one address: of IPv6 the network of 64 bits that a single machine gets."""
+    """Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 that a single machine gets."""
     ip = ipaddress.ip_address(address.partition("%")[0])
     if ip.version == 6 and ip.ipv4_mapped is None:
         return str(ipaddress.ip_network((ip, 64), strict=False))

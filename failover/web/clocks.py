@@ -16,7 +16,7 @@ def date_header(now: datetime) -> str:
 
 
 def ahead_of_us(header: str, now: datetime) -> timedelta:
-    """How far the sender's clock is ahead; nothing where it does not say."""
+    """Returns how far the sender's clock is ahead, or zero without a valid `Date` header."""
     try:
         return parsedate_to_datetime(header).astimezone(UTC) - now
     except (ValueError, OverflowError):
@@ -29,7 +29,7 @@ def is_off(ahead: timedelta) -> bool:
 
 
 def difference(ahead: timedelta) -> str:
-    """`365 days ahead of`, `2 h behind`."""
+    """Formats a clock offset, such as `365 days ahead of` or `2.0 h behind`."""
     size = abs(ahead)
     days, hours = size / timedelta(days=1), size / timedelta(hours=1)
     length = f"{days:.0f} days" if days >= 2 else f"{hours:.1f} h"

@@ -1,4 +1,4 @@
-"""What a vantage or a cluster's heartbeats prove themselves with, and trust. Files are read anew when they change."""
+"""Loads the token and CA bundle with which a vantage or heartbeat sender connects to controllers. Reloads files that change."""
 
 import ssl
 import time
@@ -22,7 +22,7 @@ class VantageCredentials:
     tls: ssl.SSLContext | bool = True
 
     def refresh(self) -> None:
-        """Take on what is new, before a request."""
+        """Reloads changed credentials. Called before each request."""
 
     @property
     def authorization(self) -> str:
@@ -30,7 +30,7 @@ class VantageCredentials:
 
 
 class CredentialFiles(VantageCredentials):
-    """Credentials in files. What cannot be read changes nothing. `tell`: gets a sentence when something changes."""
+    """Credentials read from files. An unreadable file leaves the old values in use. `tell` receives messages about changes."""
 
     def __init__(self, token_file: Path, ca_file: Path | None, tell: Callable[[str], None]) -> None:
         """Raises LocalFault if a file cannot be used."""

@@ -1,4 +1,4 @@
-"""`/livez` and `/readyz` of a process. A thread answers, so that an event loop that stands still is reported."""
+"""Serves `/livez` and `/readyz` from a separate thread, so that a stalled event loop can be reported."""
 
 import asyncio
 import socket
@@ -31,7 +31,7 @@ class Health:
 
 @asynccontextmanager
 async def serving_health(health: Health, host: str, port: int) -> AsyncIterator[None]:
-    """Raises OSError if it cannot listen."""
+    """Serves `/livez` and `/readyz` while the context is open. Raises OSError if the port cannot be bound."""
     listener = socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET)
     loop, turn = asyncio.get_running_loop(), list[asyncio.TimerHandle]()
 

@@ -22,7 +22,7 @@ REQUEST_TIMEOUT_S = 3.0
 
 
 class HeartbeatSender:
-    """Sends to every controller independently: one that is away delays no other."""
+    """Sends to each controller independently, so an unreachable controller does not delay the others."""
 
     def __init__(
         self,

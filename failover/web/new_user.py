@@ -1,4 +1,4 @@
-"""Makes a user: its token, its document for the policy, and its client file."""
+"""Builds the User document and the client configuration file for a new user's token."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -9,7 +9,7 @@ from failover.web.tokens import token_digest
 
 
 def user_document(name: str, token: str, **spec: Any) -> dict[str, Any]:
-    """`spec`: further fields; empty ones are left out."""
+    """Returns a User document with the token's digest and the non-empty fields of `spec`."""
     fields = {**spec, "tokenSHA256": token_digest(token)}
     spec = {key: value for key, value in fields.items() if value}
     return {"apiVersion": "failover/v1alpha1", "kind": "User", "metadata": {"name": name}, "spec": spec}
@@ -28,7 +28,7 @@ _Dumper.add_representer(
 
 
 def client_file_text(fleet: str, controllers: Sequence[str], token: str, **more: str) -> str:
-    """One context, named as the fleet. `more`: further fields; empty ones are left out."""
+    """Returns a client file with one context, named after the fleet. Adds the non-empty fields of `more`."""
     context = {"name": fleet, "fleet": fleet, "controllers": list(controllers), "token": token}
     context |= {key: value for key, value in more.items() if value}
     return client_text({"currentContext": fleet, "contexts": [context]})

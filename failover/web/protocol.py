@@ -21,9 +21,9 @@ SEED_PATH = "/v1/seed"
 COMMAND_PATH = "/v1/commands"
 VANTAGE_HEADER = "X-Failover-Vantage"
 LEADER_HEADER = "X-Failover-Other-Acts"
-"""With a report: another controller has just told this vantage that it acts. A header, because older controllers refuse new fields."""
+"""Sent with a report if another controller has just claimed to be leader. A header, because older controllers reject new fields."""
 CHECKS_HEADER = "X-Failover-Checks"
-"""With a request for the probe list: this vantage sends checks. Those of the first releases refuse a list with a new field."""
+"""Sent with a probe list request if the vantage supports checks. The earliest vantages reject a list with a new field."""
 CLUSTER_HEADER = "X-Failover-Cluster"
 
 
@@ -42,7 +42,7 @@ class ProbeList:
     definitions: tuple[ProbeDefinition, ...]
     references: tuple[Reference, ...]
     by_name: tuple[ProbeDefinition, ...] = later(())
-    """Requests by name. A vantage of an earlier release skips this field, and goes on voting."""
+    """Requests to applications through their DNS names. An older vantage ignores this field and still votes."""
     kept: KeptOrder | None = later(None)
     """The connections to keep during a drill. A vantage of an earlier release skips this field too."""
     checks: tuple[PackedChecks, ...] = later(())

@@ -1,6 +1,6 @@
-"""What a vantage's token may bring in: checked, cut to size, and with its share of the event loop.
+"""Validates incoming vantage reports and heartbeats, truncates their texts, and limits each token's share of the event loop.
 
-Probes, the lease and every other vantage wait while a report is read. So a token gets a part of that time and no more.
+The limit is needed because probes, lease renewal and all other vantages wait while a report is processed.
 """
 
 import asyncio
@@ -23,8 +23,7 @@ NUMBER_MAX = 2**62
 _ID = re.compile(r"[\x21-\x7e]{1,64}")
 
 SHARE = 0.2
-"""Of the event loop's time, for the requests of one token. Counted is processor time: on a busy machine every request looks long.
-"""
+"""The share of event loop time for one token's requests. Counts CPU time, because every request looks slow on a busy machine."""
 
 
 def report_from(data: Any) -> VantageReport:
@@ -68,7 +67,7 @@ def _observation(item: Observation) -> Observation:
 
 
 def _check_number(boot_id: str, sequence: int) -> None:
-    """They are part of the evidence that journal and status name."""
+    """Validates `boot_id` and `sequence`, which the journal and status quote as evidence."""
     if not _ID.fullmatch(boot_id):
         raise DecodeError("boot_id is not a word of at most 64 characters")
     if not 0 <= sequence <= NUMBER_MAX:

@@ -1,4 +1,4 @@
-"""A controller without a store waits for one: `failover install` sends it, with the first policy in it."""
+"""Makes a new controller wait for its initial store (the "seed"), which `failover install` sends with the first policy in it."""
 
 import asyncio
 import hmac
@@ -27,7 +27,9 @@ EVERY_S = 0.5
 
 
 class Seeding:
-    """`store`: None for SQLite. With etcd, a store of its own that the directory has is copied there instead."""
+    """Receives the initial store. `store` is the etcd address, or None for SQLite. An existing local store is copied to etcd
+    instead.
+    """
 
     def __init__(
         self, state: Path, store: EtcdAddress | None, token: str, log: Callable[[str], None]
@@ -38,7 +40,7 @@ class Seeding:
     async def wait(
         self, host: str, port: int, certificate: ServedCertificate, ready: Callable[[], None]
     ) -> None:
-        """Returns at once if there is a store. Raises OSError."""
+        """Listens until a store arrives, or returns immediately if one exists. Raises OSError."""
         if self._has_followed():
             return
         self._state.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -44,7 +44,7 @@ class ServedCertificate:
         return self._served.context
 
     def warning(self, now: datetime) -> str:
-        """What a person should know about it, or ""."""
+        """Returns a warning if the certificate is expiring or its renewal cannot be loaded, otherwise ""."""
         self.context()
         served = self._served
         ends = f"{served.ends:%Y-%m-%d %H:%M} UTC"
@@ -55,7 +55,7 @@ class ServedCertificate:
         return _ending(self._files[0], served.begins, served.ends, now)
 
     def pages(self, now: datetime) -> bool:
-        """Whether the one that is served ends so soon that it needs a person now."""
+        """Whether the served certificate expires soon enough to page."""
         return ending(self._served.ends - now, self._served.ends - self._served.begins) is ExpiryStage.PAGES
 
     def _follow(self, now: float) -> None:
@@ -88,7 +88,10 @@ def pages_for(file: Path, now: datetime, *, bundle: bool = False) -> bool:
 
 
 def _life_of(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:
-    """Of the file's first certificate. Of a `bundle` of CAs the longest-lived counts, because an old one stays there during a rotation."""
+    """Returns the validity period of the file's first certificate, or None if unreadable.
+
+    For a `bundle` of CAs, uses the CA that expires last, because the old CA stays in the file during a rotation.
+    """
     from cryptography.x509 import load_pem_x509_certificates
 
     try:

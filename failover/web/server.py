@@ -127,7 +127,7 @@ async def _body(request: web.Request) -> bytes:
 
 
 def _read(body: bytes, read: Callable[[Any], T], what: str) -> T:
-    """What a body says. Raises an HTTP error with a sentence."""
+    """Parses a JSON request body with `read`. Raises HTTP 400 with an explanation."""
     try:
         return read(json.loads(body))
     except (ValueError, RecursionError) as error:
@@ -299,7 +299,7 @@ class Listeners:
         await self._metrics.start(host, port)
 
     def causes(self, now: datetime) -> Iterator[Cause]:
-        """What keeps vantages from connecting or from seeing right, or soon will."""
+        """Yields problems that hinder vantages now or soon: clock skew, a flooded port or an expiring certificate."""
         for name, ahead in self._clocks.items():
             if is_off(ahead):
                 yield Cause(

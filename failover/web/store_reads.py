@@ -1,4 +1,4 @@
-"""Reads the store for remote clients, beside the controller's loop."""
+"""Reads the store for remote clients without blocking the controller's event loop."""
 
 import asyncio
 import time
@@ -19,7 +19,7 @@ from failover.store.reader import open_reader
 from failover.store.segments import next_segment, text_of_segment
 
 SHARED_S = 0.2
-"""Those who watch get the same reading for this long."""
+"""Polling clients share one cached read for this long."""
 
 
 class StoreReads:
@@ -32,7 +32,7 @@ class StoreReads:
         self._shared: dict[str, tuple[float, int, asyncio.Future[bytes]]] = {}
 
     async def status(self, head: int) -> bytes:
-        """`head`: of the journal. A reading from before a command is not shared with those who ask after it."""
+        """Returns the status. The cache depends on the journal's `head`, so a read from before a command is not reused after it."""
 
         async def read() -> bytes:
             return (await self._store.get("status") or (0, "null"))[1].encode()

@@ -1,4 +1,4 @@
-"""Serves the routes of `model/api.py` to users. Every route passes the same checks, so none can be without a role."""
+"""Serves the routes of `model/api.py` to users. All routes share the same checks, so no route can skip the role check."""
 
 import asyncio
 import re
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 CONNECTIONS_PER_USER = 128
 COMMANDS_PER_USER = 8
-"""Under way at once. Each plan reads every cluster."""
+"""The most concurrent commands per user. Commands are expensive, because each plan reads every cluster."""
 BODY_S = 120.0
 DISCARDED_BYTES_MAX = 8 * api.LARGE_BYTES
 COMPRESSED_FROM = 256 * 1024
@@ -68,7 +68,10 @@ class RefusedRequests:
         self._began = float("-inf")
 
     async def note(self, sender: str, sentence: str) -> bool:
-        """True if this sender has had too many. It has then waited, and holds one of the few places for strangers."""
+        """Records a refused request. Returns True, after a delay, if the sender has had too many.
+
+        During the delay, the sender occupies one of the few slots for unauthenticated connections.
+        """
         if time.monotonic() - self._began >= WINDOW_S:
             self._counts, self._began = Counter(), time.monotonic()
         sender = sender if sender in self._counts or len(self._counts) < SENDERS_MAX else "others"
@@ -227,7 +230,7 @@ def known_fields(fields: dict[str, Any], route: api.Route[Any]) -> dict[str, Any
 
 
 async def answered(work: Awaitable[Any]) -> web.Response:
-    """The response for a result or an error. 503 alone leaves open whether a change was made. NotPermitted passes through."""
+    """Converts a result or error to a response. Only 503 leaves it unknown whether a change was made. NotPermitted propagates."""
     try:
         return _json(await work)
     except Rejection as error:

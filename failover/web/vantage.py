@@ -1,7 +1,7 @@
-"""The vantage process: fetches its probe list from the controllers, probes, and reports its observations.
+"""The vantage process: fetches its probe list from the controllers, sends the probes, and reports the observations.
 
-It continues while a controller is away. The backlog is limited by number and age; dropped observations are missing
-data, and never `down` (I1). Ages are measured on this machine's monotonic clock, so that wall clocks do not matter.
+Probing continues while a controller is unreachable. The backlog is limited by count and age; dropped observations count as
+missing data, never as `down` (I1). Ages use this machine's monotonic clock, so wall clocks do not matter.
 """
 
 import asyncio
@@ -91,7 +91,9 @@ class Vantage:
         self._journal_mark = ""
         self._in_force: ProbeList | None = None
         self._kept: KeptOrder | None = None
-        """From the leader alone. A controller that has just restarted does not know of the drill yet."""
+        """The drill connections to keep. Taken only from the leader, because a just-restarted controller does not know of the
+        drill.
+        """
         self._checks: tuple[tuple[PackedChecks, ...], tuple[ProbeDefinition, ...]] = ((), ())
         self._prober: ProberSet | None = None
         self._runner: ProbeRunner | None = None
@@ -155,7 +157,7 @@ class Vantage:
                 pass
 
     async def _use_best_list(self) -> None:
-        """Use the acting controller's list, or any other. Unchanged probes continue without a break."""
+        """Uses the leader's probe list, or else any other. Unchanged probes continue without a break."""
         lists = [link.listed for link in self._links if link.listed is not None]
         best = next((item for item in lists if item.acting), lists[0])
         previous, self._in_force = self._in_force, best
@@ -202,7 +204,7 @@ class Vantage:
         self._check_task = start_task(self._check.run, restart=True)
 
     def _keep(self, observation: Observation, ended_mono: float) -> None:
-        """Queue an observation. A certificate that only a wrong clock refuses is a fault of ours (I5)."""
+        """Queues an observation. A certificate rejected only because of a wrong clock counts as a local fault (I5)."""
         about_tls = observation.outcome is Outcome.TLS or observation.certificate is Certificate.WRONG
         if about_tls and is_off(self._ahead) and is_about_time(observation.detail):
             detail = f"our clock is {difference(self._ahead)} the controller's: {observation.detail}"
@@ -325,12 +327,12 @@ def _checks(listed: ProbeList) -> tuple[object, ...]:
 
 
 def _room_for(observation: Observation) -> int:
-    """In observations of a report. A request by name is longer, by its name and its clusters."""
+    """Returns how many report slots an observation takes. A request through DNS takes more, for its DNS name and clusters."""
     return min(2 + len(observation.leads_to) // 16, OBSERVATIONS_PER_REPORT_MAX) if observation.name else 1
 
 
 def _put_back(link: Link, batch: list[tuple[float, Observation]]) -> None:
-    """Put a batch that was not sent back in front. If there is no room for all of it, the oldest are dropped."""
+    """Returns an unsent batch to the front of the backlog. Drops the oldest observations if the backlog is full."""
     room = BACKLOG_MAX - len(link.backlog)
     link.backlog.extendleft(reversed(batch[max(0, len(batch) - room) :]))
 
