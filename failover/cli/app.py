@@ -20,16 +20,18 @@ app = typer.Typer(
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": HELP_OPTIONS},
 )
-StoreCa = Annotated[Path | None, typer.Option("--store-ca", help="CA of etcd's certificates.")]
-StoreCert = Annotated[Path | None, typer.Option("--store-cert", help="PEM certificate to show to etcd.")]
-StoreKey = Annotated[Path | None, typer.Option("--store-key", help="Its key, mode 0600.")]
+StoreCa = Annotated[Path | None, typer.Option("--store-ca", help="CA certificate for verifying etcd.")]
+StoreCert = Annotated[Path | None, typer.Option("--store-cert", help="PEM client certificate for etcd.")]
+StoreKey = Annotated[
+    Path | None, typer.Option("--store-key", help="Private key of the certificate, mode 0600.")
+]
 audit_app = typer.Typer(help="Read the journal, and check that it is unaltered.", no_args_is_help=True)
 lab_app = typer.Typer(help="Run simulated regions on this machine, and make them fail.", no_args_is_help=True)
 dns_app = typer.Typer(help="Look at DNS zones, and repair them.", no_args_is_help=True)
 notify_app = typer.Typer(help="Test the notifiers.", no_args_is_help=True)
 store_app = typer.Typer(help="Copy the store, detach it from etcd, or attach it again.", no_args_is_help=True)
-database_app = typer.Typer(help="Show databases, and move their writers.", no_args_is_help=True)
-drill_app = typer.Typer(help="Play drills, and report on them.", no_args_is_help=True)
+database_app = typer.Typer(help="Show databases, and change their primaries.", no_args_is_help=True)
+drill_app = typer.Typer(help="Run drills, and report on them.", no_args_is_help=True)
 user_app = typer.Typer(help="Add users, and replace their tokens.", no_args_is_help=True)
 policy_app = typer.Typer(
     help="Compare, push and fetch the policy, and bring it up to date.", no_args_is_help=True
@@ -67,7 +69,7 @@ class LogFormat(StrEnum):
     JSON = "json"
 
 
-Logs = Annotated[LogFormat, typer.Option("--log-format", help="Of the lines on stderr.")]
+Logs = Annotated[LogFormat, typer.Option("--log-format", help="Format of the log on stderr.")]
 HealthAddress = Annotated[
     str, typer.Option("--health", metavar="HOST:PORT", help="Serve /livez and /readyz.")
 ]
@@ -89,7 +91,9 @@ Reason = Annotated[
 ]
 Overrides = Annotated[
     list[str] | None,
-    typer.Option("--override", metavar="RULE", help="Go ahead although this rule refuses (repeatable)."),
+    typer.Option(
+        "--override", metavar="RULE", help="Override this safety rule, e.g. capacity-floor (repeatable)."
+    ),
 ]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")]
 WithData = Annotated[
@@ -129,7 +133,7 @@ KeepRunning = Annotated[
     bool,
     typer.Option(
         "--keep-running",
-        help="Move the clients, and stop nothing in the domain. A later drain stops its replicas; a failback brings the clients back.",
+        help="Move traffic, but keep the domain's replicas running. A later drain stops the replicas; a failback returns the traffic.",
     ),
 ]
 DomainArgument = Annotated[

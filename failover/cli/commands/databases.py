@@ -13,7 +13,7 @@ from failover.cli.exit_codes import Stop
 from failover.model import api
 
 DatabaseArgument = Annotated[str, typer.Argument(metavar="DATABASE")]
-To = Annotated[str, typer.Option("--to", metavar="CLUSTER", help="The member that shall write.")]
+To = Annotated[str, typer.Option("--to", metavar="CLUSTER", help="The database member to make primary.")]
 
 
 @database_app.command("status")
@@ -48,7 +48,8 @@ def database_promote(
     name: DatabaseArgument,
     to: To,
     accept_loss: Annotated[
-        bool, typer.Option("--accept-loss", help="Accept that the writes after the plan's time may be lost.")
+        bool,
+        typer.Option("--accept-loss", help="Accept that writes after the plan's recovery point may be lost."),
     ] = False,
     reason: Reason = "",
     override: Overrides = None,
@@ -70,14 +71,14 @@ def database_rejoin(
     move: MoveCommand,
     name: DatabaseArgument,
     member: Annotated[
-        str, typer.Option("--member", metavar="CLUSTER", help="The old writer, if there are several.")
+        str, typer.Option("--member", metavar="CLUSTER", help="The old primary, if there are several.")
     ] = "",
     discard: Annotated[
-        bool, typer.Option("--discard", help="Erase the writes that the present writer does not have.")
+        bool, typer.Option("--discard", help="Erase the writes that the current primary does not have.")
     ] = False,
     print_commands: Annotated[
         bool,
-        typer.Option("--print-commands", help="Change nothing, and print the commands that clone it anew."),
+        typer.Option("--print-commands", help="Only print the commands that clone the old primary again."),
     ] = False,
     watch: Annotated[
         bool,

@@ -25,7 +25,7 @@ from failover.model import api
 
 ApplicationNames = Annotated[
     list[str] | None,
-    typer.Argument(metavar="APPLICATION", help="All that have manifests by default."),
+    typer.Argument(metavar="APPLICATION", help="Default: all applications with manifests."),
 ]
 AdoptObjects = Annotated[
     bool,
@@ -42,7 +42,8 @@ Replace = Annotated[
 AllAtOnce = Annotated[
     bool,
     typer.Option(
-        "--all-at-once", help="Change every cluster now; by default one is first, then region by region."
+        "--all-at-once",
+        help="Change all clusters at once. Default: one cluster first, then region by region.",
     ),
 ]
 Strict = Annotated[
@@ -64,9 +65,7 @@ def deploy(
     ] = False,
     grant: Annotated[
         bool,
-        typer.Option(
-            "--grant", help="First grant failover the rights that it lacks, with your own kubeconfig."
-        ),
+        typer.Option("--grant", help="First grant failover any missing permissions, using your kubeconfig."),
     ] = False,
     kubeconfig: KubeconfigOption = "",
     override: Overrides = None,
@@ -120,7 +119,7 @@ def delete(
     application: Annotated[list[str], typer.Argument(metavar="APPLICATION")],
     reason: Reason = "",
     orphan: Annotated[
-        bool, typer.Option("--orphan", help="Leave the objects as they are; failover lets go of them.")
+        bool, typer.Option("--orphan", help="Keep the objects, but stop managing them.")
     ] = False,
     with_data: WithData = False,
     override: Overrides = None,
@@ -151,7 +150,7 @@ def prune(
         typer.Option(
             "--cluster",
             metavar="NAME",
-            help="Delete all their objects in this cluster, which has left their placement.",
+            help="Delete the applications' objects from this cluster, which is no longer in their placement.",
         ),
     ] = "",
     reason: Reason = "",

@@ -18,7 +18,10 @@ def drill_run(
         str, typer.Argument(metavar="[NAME]", help="A Drill of the policy; needed if there are several.")
     ] = "",
     domain: Annotated[
-        str, typer.Option("--domain", metavar="DOMAIN", help="One of its domains. Default: the next in turn.")
+        str,
+        typer.Option(
+            "--domain", metavar="DOMAIN", help="One of the drill's domains. Default: the next in turn."
+        ),
     ] = "",
     dry_run: DryRun = False,
     yes: Yes = False,

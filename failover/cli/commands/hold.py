@@ -65,7 +65,7 @@ app.command(
 app.command(
     "resume",
     rich_help_panel=RULE,
-    help="Let automation act again after a pause, a freeze, or a doubt about the journal.",
+    help="Resume automation after a pause, a freeze, or an unverified journal.",
 )(_without_target(api.RESUME))
 
 
@@ -74,7 +74,7 @@ def ack(
     name: Annotated[str, typer.Argument(metavar="DOMAIN")] = "",
     identity: Annotated[
         bool,
-        typer.Option("--identity", help="Accept the cluster that answers now: it was rebuilt."),
+        typer.Option("--identity", help="Accept the new identity of a rebuilt cluster."),
     ] = False,
     state: State = None,
     policies: Policies = None,

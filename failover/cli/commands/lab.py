@@ -47,7 +47,7 @@ def lab_up(
         typer.Option(
             "--dns",
             metavar="PROVIDER",
-            help="The zone's provider: rfc2136 (by default), route53, clouddns, cloudflare, azure; given again, several side by side.",
+            help="DNS provider: rfc2136 (default), route53, clouddns, cloudflare or azure. Repeat to use several.",
         ),
     ] = None,
     weights: Annotated[
@@ -58,8 +58,7 @@ def lab_up(
         bool,
         typer.Option(
             "--steer",
-            help="The names have an owner's records with weights 50/30/20, which the policy only steers: aliases at "
-            "route53, addresses at clouddns.",
+            help="Create routing records that another tool owns, weighted 50/30/20, for `steer`: aliases at route53, addresses at clouddns.",
         ),
     ] = False,
     controllers: Annotated[
@@ -79,14 +78,13 @@ def lab_up(
     ] = 5,
     distance: Annotated[
         str,
-        typer.Option(
-            "--distance", metavar="TIME", help="A round trip between the regions' members, such as 80ms."
-        ),
+        typer.Option("--distance", metavar="TIME", help="Round-trip time between etcd members, e.g. 80ms."),
     ] = "",
     database: Annotated[
-        bool, typer.Option("--database", help="With a database that writes in north and has a copy in south.")
+        bool,
+        typer.Option("--database", help="Add a database with its primary in north and a standby in south."),
     ] = False,
-    drill: Annotated[bool, typer.Option("--drill", help="With the Drill `monthly`.")] = False,
+    drill: Annotated[bool, typer.Option("--drill", help="Add the Drill `monthly`.")] = False,
 ) -> None:
     """Start a lab and keep it running, so that you can try every command on it. Ctrl-C ends it."""
     from failover.lab.play import up
@@ -133,7 +131,7 @@ def lab_fault(
             "for a DNS provider.",
         ),
     ],
-    off: Annotated[bool, typer.Option("--off", help="Switch it off again.")] = False,
+    off: Annotated[bool, typer.Option("--off", help="End the fault.")] = False,
     option: Annotated[
         list[str] | None,
         typer.Option(
@@ -217,7 +215,9 @@ Digests = Annotated[
 ]
 Marks = Annotated[
     bool,
-    typer.Option("--marks", help="Fail too where a thousand seeds met something too seldom to prove much."),
+    typer.Option(
+        "--marks", help="Also fail if a situation occurs too rarely in a thousand seeds to be well tested."
+    ),
 ]
 Hours = Annotated[
     float,
@@ -225,7 +225,7 @@ Hours = Annotated[
         "--hours",
         min=0,
         max=48,
-        help="Let each world last so long, trouble after trouble; 0: some minutes.",
+        help="Simulated hours of repeated faults per seed; 0 means a few minutes.",
     ),
 ]
 
@@ -247,7 +247,7 @@ def simulate(
     story: Annotated[
         Path | None, typer.Option("--story", metavar="FILE", help="Replay a file that --save wrote.")
     ] = None,
-    processes: Annotated[int, typer.Option("--processes", help="0: one a core.")] = 0,
+    processes: Annotated[int, typer.Option("--processes", help="Worker processes; 0: one per core.")] = 0,
     marks: Marks = False,
     hours: Hours = 0.0,
     digests: Digests = None,

@@ -31,7 +31,7 @@ ReportOutput = Annotated[
 def status(
     state: State = None,
     output: Output = render.Format.TABLE,
-    watch: Annotated[bool, typer.Option("-w", "--watch", help="Keep showing it; Ctrl-C ends this.")] = False,
+    watch: Annotated[bool, typer.Option("-w", "--watch", help="Keep updating until Ctrl-C.")] = False,
     exit_code: Annotated[
         bool, typer.Option("--exit-code", help="Exit with 3 if something is not healthy.")
     ] = False,
@@ -114,7 +114,11 @@ def audit_verify(
     state: State = None,
     anchor: Annotated[
         list[str] | None,
-        typer.Option("--anchor", metavar="SEQUENCE:HASH", help="A head noted earlier (repeatable)."),
+        typer.Option(
+            "--anchor",
+            metavar="SEQUENCE:HASH",
+            help="A journal head that this command printed earlier (repeatable).",
+        ),
     ] = None,
 ) -> None:
     """Check the hash chain of the journal, and name the first entry that does not fit.

@@ -14,7 +14,7 @@ Namespaces = Annotated[
     bool,
     typer.Option(
         "--namespaces",
-        help="Let it list everything there, Secrets too, so that it can delete empty namespaces of its own.",
+        help="Let failover list all objects, including Secrets, so that it can delete its own empty namespaces.",
     ),
 ]
 
@@ -27,7 +27,7 @@ def init(
         typer.Option("--example", metavar="NAME", help="Add an application of this name: nginx, 9 replicas."),
     ] = "",
     fleet: Annotated[str, typer.Option("--fleet", help="Name of the fleet; by default this machine's.")] = "",
-    region: Annotated[str, typer.Option("--region", help="By default it is read from the nodes.")] = "",
+    region: Annotated[str, typer.Option("--region", help="Default: read from the cluster's nodes.")] = "",
     namespaces: Namespaces = False,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
@@ -50,29 +50,30 @@ def join(
     endpoint: Annotated[
         str,
         typer.Option(
-            "--endpoint", help="How clients reach it: service/NAMESPACE/NAME, an address or a host name."
+            "--endpoint",
+            help="How clients reach the cluster: service/NAMESPACE/NAME, an address or a host name.",
         ),
     ] = "",
     name: Annotated[
-        str, typer.Option("--name", help="Its name in the fleet; by default the context's.")
+        str, typer.Option("--name", help="The cluster's name in the fleet. Default: the context's name.")
     ] = "",
-    provider: Annotated[str, typer.Option("--provider", help="By default it is read from the nodes.")] = "",
-    region: Annotated[str, typer.Option("--region", help="By default it is read from the nodes.")] = "",
+    provider: Annotated[str, typer.Option("--provider", help="Default: read from the cluster's nodes.")] = "",
+    region: Annotated[str, typer.Option("--region", help="Default: read from the cluster's nodes.")] = "",
     datacenter: Annotated[
-        str, typer.Option("--datacenter", help="By default it is read from the nodes.")
+        str, typer.Option("--datacenter", help="Default: read from the cluster's nodes.")
     ] = "",
     responder: Annotated[
         bool,
         typer.Option(
             "--responder",
-            help="Start something small there that always answers, and probe that: for an endpoint that is silent without replicas.",
+            help="Start small pods that answer probes. Use this if the endpoint does not answer without application replicas.",
         ),
     ] = False,
     witness: Annotated[
         bool,
         typer.Option(
             "--witness",
-            help="It runs a controller and never an application: the third site of a fleet in two regions.",
+            help="The cluster runs a controller but no applications: the third site of a two-region fleet.",
         ),
     ] = False,
     token_for: Annotated[
@@ -80,7 +81,7 @@ def join(
         typer.Option(
             "--token-for",
             metavar="DURATION",
-            help="A credential that ends, such as 720h; by default it does not.",
+            help="Lifetime of the token, e.g. 720h. Default: no expiry.",
         ),
     ] = "",
     namespaces: Namespaces = False,
@@ -115,14 +116,16 @@ def join(
 def rotate_tokens(
     context: Annotated[
         list[str] | None,
-        typer.Argument(metavar="CONTEXT", help="By default those of all members.", show_default=False),
+        typer.Argument(
+            metavar="CONTEXT", help="Default: the contexts of all joined clusters.", show_default=False
+        ),
     ] = None,
     override: Annotated[
         list[str] | None,
         typer.Option(
             "--override",
             metavar="RULE",
-            help="Go ahead in spite of an unanswered loss (outage), or of a run under way (open-run).",
+            help="Proceed despite an unhandled outage (outage) or a run in progress (open-run).",
             show_default=False,
         ),
     ] = None,

@@ -57,7 +57,7 @@ def plan(
         typer.Option(
             "--assume-down",
             metavar="DOMAIN[,DOMAIN]",
-            help="Plan as if these were down. Such a plan cannot be carried out.",
+            help="Plan as if these domains were down. The plan cannot be applied.",
         ),
     ] = "",
     rebalance: Annotated[

@@ -45,7 +45,9 @@ def dashboard(
         ),
     ] = "127.0.0.1:7480",
     certificate: Annotated[Path | None, typer.Option("--tls-cert", help="Certificate chain, PEM.")] = None,
-    key: Annotated[Path | None, typer.Option("--tls-key", help="Its key, mode 0600.")] = None,
+    key: Annotated[
+        Path | None, typer.Option("--tls-key", help="Private key of the certificate, mode 0600.")
+    ] = None,
     password_file: Annotated[
         Path | None,
         typer.Option("--password-file", help="File with the password that browsers must give, mode 0600."),

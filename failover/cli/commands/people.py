@@ -18,13 +18,13 @@ Folder = Annotated[
         metavar="DIRECTORY", help="Policy directory [$FAILOVER_POLICIES, ./policies].", show_default=False
     ),
 ]
-OnlyCheck = Annotated[
-    bool, typer.Option("--dry-run", help="Have it validated, show the difference, and change nothing.")
-]
+OnlyCheck = Annotated[bool, typer.Option("--dry-run", help="Validate and show the diff, but change nothing.")]
 UndoTeamPush = Annotated[
     list[str] | None,
     typer.Option(
-        "--undo-team-push", metavar="APPLICATION", help="Take back what its team has pushed (repeatable)."
+        "--undo-team-push",
+        metavar="APPLICATION",
+        help="Undo the team's push of this application (repeatable).",
     ),
 ]
 
@@ -53,7 +53,7 @@ def user_add(
         typer.Option("--application", "-a", help="The user changes only this application (repeatable)."),
     ] = None,
     expires: Annotated[
-        str, typer.Option("--expires", metavar="DATE", help="From then on its token opens nothing.")
+        str, typer.Option("--expires", metavar="DATE", help="When the user's token expires.")
     ] = "",
     rotate: Annotated[bool, typer.Option("--rotate", help="Give an existing user a second token.")] = False,
     out: Annotated[Path | None, typer.Option("--out", help="The client file. Default: NAME.config.")] = None,
@@ -103,7 +103,7 @@ def policy_push(
     yes: Yes = False,
     dry_run: OnlyCheck = False,
     restore_tokens: Annotated[
-        bool, typer.Option("--restore-tokens", help="Tokens that an earlier push has revoked may return.")
+        bool, typer.Option("--restore-tokens", help="Allow restoring tokens that an earlier push revoked.")
     ] = False,
     undo_team_push: UndoTeamPush = None,
     state: State = None,
@@ -130,7 +130,7 @@ def policy_push(
 def policy_get(
     directory: Folder = None,
     revision: Annotated[
-        int, typer.Option("--revision", min=0, help="An earlier one.", show_default=False)
+        int, typer.Option("--revision", min=0, help="Get this earlier revision.", show_default=False)
     ] = 0,
     state: State = None,
     output: Output = render.Format.TABLE,

@@ -49,7 +49,7 @@ StoreUrl = Annotated[
 VantageOption = Annotated[
     str,
     typer.Option(
-        "--vantage", metavar="NAME", help="Which of several vantages with `controller: true` this is."
+        "--vantage", metavar="NAME", help="This controller's vantage, if several have `controller: true`."
     ),
 ]
 SecretsByName = Annotated[
@@ -60,7 +60,7 @@ SecretsByName = Annotated[
     ),
 ]
 Controllers = Annotated[
-    list[str], typer.Option("--controller", metavar="URL", help="https://… (repeatable).")
+    list[str], typer.Option("--controller", metavar="URL", help="A controller's https:// URL (repeatable).")
 ]
 TokenFile = Annotated[Path, typer.Option("--token-file", help="Bearer token, mode 0600.")]
 CaFile = Annotated[Path | None, typer.Option("--ca-file", help="CA of the controller's certificate.")]
@@ -75,7 +75,7 @@ UntilPushed = Annotated[
     bool,
     typer.Option(
         "--until-pushed",
-        help="Follow the folder only until a policy is pushed, and the store from then on.",
+        help="Use the policy folder until the first push, then the stored policy.",
     ),
 ]
 
@@ -83,14 +83,14 @@ MemberCert = Annotated[
     Path | None,
     typer.Option(
         "--member-cert",
-        help="PEM certificate of the member of etcd beside it. The status warns before it ends.",
+        help="PEM certificate of this controller's etcd member. `status` warns before it expires.",
     ),
 ]
 CaCert = Annotated[
     Path | None,
     typer.Option(
         "--ca-cert",
-        help="PEM certificate of the CA of --tls-cert, without etcd. The status warns before it ends.",
+        help="Without etcd: PEM certificate of the CA of --tls-cert. `status` warns before it expires.",
     ),
 ]
 
@@ -126,7 +126,7 @@ def run(
         typer.Option(
             "--dashboard-url",
             metavar="URL",
-            help="Its live page, which notifications link unless the Fleet has a dashboardUrl.",
+            help="URL of this controller's dashboard, linked in notifications unless the Fleet has a dashboardUrl.",
         ),
     ] = "",
     member_cert: MemberCert = None,
@@ -169,7 +169,7 @@ def run(
 
 @app.command(rich_help_panel=SETUP)
 def vantage(
-    name: Annotated[str, typer.Option("--name", help="Its name in the policy.")],
+    name: Annotated[str, typer.Option("--name", help="The name given in the policy.")],
     controller: Controllers,
     token_file: TokenFile,
     ca_file: CaFile = None,
@@ -186,12 +186,15 @@ def vantage(
 
 @app.command(rich_help_panel=SETUP)
 def heartbeat(
-    cluster: Annotated[str, typer.Option("--cluster", help="Its name in the policy.")],
+    cluster: Annotated[str, typer.Option("--cluster", help="The name given in the policy.")],
     controller: Controllers,
     token_file: TokenFile,
     ca_file: CaFile = None,
     every: Annotated[
-        float, typer.Option("--every", min=0.2, max=60.0, help="Seconds; the policy's probe interval.")
+        float,
+        typer.Option(
+            "--every", min=0.2, max=60.0, help="Seconds between heartbeats. Use the policy's probe interval."
+        ),
     ] = 5.0,
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
@@ -236,17 +239,17 @@ def validate(
 def rbac(
     policies: Policies = None,
     fence: Annotated[
-        bool, typer.Option("--fence", help="Add the admission policy that refuses stale controllers.")
+        bool, typer.Option("--fence", help="Add the admission policy that rejects former leaders.")
     ] = False,
     user: Annotated[str, typer.Option("--user", help="Bind this user instead of a service account.")] = "",
     cluster: Annotated[
-        str, typer.Option("--cluster", help="Only the rights that this cluster needs; all by default.")
+        str, typer.Option("--cluster", help="Only the permissions for this cluster. Default: all clusters.")
     ] = "",
     namespaces: Annotated[
         bool,
         typer.Option(
             "--namespaces",
-            help="Let it list everything, Secrets too, so that it deletes a namespace of its own only when that is empty.",
+            help="Let failover list all objects, including Secrets, so that it deletes its own namespaces only when empty.",
         ),
     ] = False,
 ) -> None:

@@ -26,8 +26,8 @@ from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
 
-ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="As the policy names it.")]
-ZoneArguments = Annotated[list[str] | None, typer.Argument(metavar="ZONE", help="All where none is named.")]
+ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="The zone's name in the policy.")]
+ZoneArguments = Annotated[list[str] | None, typer.Argument(metavar="ZONE", help="Default: all zones.")]
 
 
 @dns_app.command("status")
