@@ -17,11 +17,11 @@ class DatabaseUseDocument(Document):
     name: Name = Field(description="Name of the Database document.")
     beside: bool = Field(
         False,
-        description="Serve the application only in the writer's region. Its other clusters are standbys.",
+        description="Serve the application only in the region of the database's primary. The application's other clusters are standby clusters.",
     )
     restart: bool = Field(
         False,
-        description="Replace its pods after the writer has moved, so that no connection stays with the old one.",
+        description="Restart the application's pods after the primary moves, to close connections to the old primary.",
     )
 
 
@@ -29,7 +29,7 @@ class MemberDocument(Document):
     """The instances of the database at one cluster."""
 
     cluster: Name = Field(
-        description="The cluster in which it runs, or in whose region. Commands name the member by it."
+        description="The cluster that runs this database member, or a cluster in the same region. Commands identify the member by this name."
     )
     namespace: Name | None = Field(
         None, description="`cloudnative-pg`, and `patroni` with `statefulSet`, required: its namespace."
@@ -40,8 +40,7 @@ class MemberDocument(Document):
     )
     host: HostName | None = Field(
         None,
-        description="Host name or address at which it takes connections. Required with `dns`, and for `patroni`, whose copies "
-        "follow the writer there.",
+        description="Host name or address of the database member. Required with `dns`, and for `patroni`, whose standby databases replicate from the primary's `host`.",
     )
     port: Port = Field(5432, description="`patroni`: the port at `host`.")
     urls: list[OneLine] = Field(
@@ -75,20 +74,18 @@ class DatabaseSpec(Document):
     """A database with one writer, and copies at other clusters. failover copies no data: it decides which member writes."""
 
     driver: Literal["cloudnative-pg", "patroni", "aurora-global", "manual"] = Field(
-        description="The system that replicates it. With `manual`, a person changes the roles and names the writer."
+        description="The system that replicates the database. With `manual`, you change the roles yourself and name the primary."
     )
     members: list[MemberDocument] = Field(
         min_length=2, max_length=16, description="One for each cluster, in order of preference."
     )
     max_lag: Duration = Field(
         MAX_LAG_S,
-        description="A copy that is further behind warns, takes no planned move, and is not promoted by automation. At least 5s. "
-        "If it is not set, a copy that an archive feeds may also lag by `archive_timeout` and 60 s, except for an automatic promotion.",
+        description="Replication lag limit, at least 5s. A standby database that lags more raises a warning, and is excluded from switchovers and automatic promotion. If unset, a standby fed from an archive may also lag by `archive_timeout` plus 60 s, except for an automatic promotion.",
     )
     rpo: Duration | None = Field(
         None,
-        description="Promise that a loss takes at most the writes of this time. A drill that switches the database measures the "
-        "copy's lag against it.",
+        description="Recovery point objective: `5s` means at most five seconds of lost writes. A drill with a switchover compares the standby database's lag with this value.",
     )
     promote: Literal["person", "when-fenced", "unfenced"] = Field(
         "person",
@@ -96,11 +93,11 @@ class DatabaseSpec(Document):
         "stopped (`when-fenced`); or also once its region has been down for `after` (`unfenced`), which accepts two writers.",
     )
     after: Duration | None = Field(
-        None, description="`unfenced`, required: how long the writer's region must be down. At least 30s."
+        None, description="`unfenced`, required: how long the primary's region must be down. At least 30s."
     )
     fence: Literal["best-effort"] | None = Field(
         None,
-        description="`patroni`, `aurora-global`, required: they cannot refuse a controller that has lost its leadership.",
+        description="`patroni`, `aurora-global`, required: acknowledges that these systems cannot reject a former leader's changes.",
     )
     dns: WriterNameDocument | None = Field(None, description="A name that follows the writer.")
     global_cluster: Name | None = Field(

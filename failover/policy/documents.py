@@ -55,7 +55,7 @@ class PlacementDocument(Document):
         0,
         ge=0,
         le=9,
-        description="Clusters of a later group take only what the earlier groups have no room for.",
+        description="Order of preference. For example, group 2 gets only the replicas that do not fit in group 1.",
     )
 
 
@@ -74,8 +74,7 @@ class SpreadDocument(Document):
     )
     when_unsatisfiable: Literal["ScheduleAnyway", "DoNotSchedule"] = Field(
         "ScheduleAnyway",
-        description="Where the limit cannot be kept: `ScheduleAnyway` places the replicas all the same, `DoNotSchedule` "
-        "leaves them without a place.",
+        description="If the limit cannot be met, `ScheduleAnyway` still places the replicas, and `DoNotSchedule` leaves them unplaced.",
     )
 
 
@@ -128,14 +127,13 @@ class WorkloadDocument(Document):
     spread: list[SpreadDocument] = Field([], description="Limits for each failure domain.")
     strategy: Literal["balance", "most-free", "pack", "cost"] = Field(
         "balance",
-        description="Which clusters of a group get more: `balance` by weight, `most-free` by weight and free room, `pack` the "
-        "fullest, `cost` the cheapest.",
+        description="Which clusters of a group get more replicas: `balance` by weight, `most-free` by weight and free capacity, `pack` the fullest, `cost` the cheapest.",
     )
     standby: int = Field(
         0,
         ge=0,
         le=100_000,
-        description="Replicas that run in later groups although the first group has room.",
+        description="Replicas that run in later groups even when the first group has free capacity.",
     )
 
 
@@ -186,9 +184,7 @@ class DNSDocument(Document):
     )
     steer: Steer = Field(
         False,
-        description="The name has its owner's routing records, one member for each cluster, and failover only switches "
-        "them off and on. `true` finds a cluster's member by its endpoint; `{CLUSTER: SET-IDENTIFIER}` names the members. "
-        "Not with `type`, `ttl`, `publish` or `weights`.",
+        description="Use routing records that another tool owns, one per cluster; failover only disables and enables them. `true` finds each cluster's record by its endpoint; `{CLUSTER: SET-IDENTIFIER}` names the records. Cannot be combined with `type`, `ttl`, `publish` or `weights`.",
     )
     external_dns: Literal["create-only"] | None = Field(
         None,
@@ -229,8 +225,7 @@ class ApplicationSpec(Document):
     )
     on_shortage: Literal["partial", "hold", "shed"] | None = Field(
         None,
-        description="Required. What to do where the other clusters lack room: `partial` moves what fits, `hold` moves "
-        "nothing, `shed` takes replicas from applications of later tiers.",
+        description="Required. What to do if the other clusters lack capacity: `partial` moves what fits, `hold` moves nothing, `shed` scales down lower-priority applications (see `tier`).",
     )
     traffic: Literal["after-capacity", "first"] = Field(
         "after-capacity",
@@ -293,9 +288,9 @@ class ApplicationSpec(Document):
         description="Workloads in this application's namespaces that stay unprotected on purpose, so `failover status` does not "
         'note them. Each is a name or a pattern with `*`, such as `"preview-*"`.',
     )
-    dns: list[DNSDocument] = Field([], description="Its DNS names.")
+    dns: list[DNSDocument] = Field([], description="The application's DNS names.")
     databases: list[DatabaseUseDocument] = Field(
-        [], max_length=100, description="The databases that it writes to."
+        [], max_length=100, description="The databases that the application writes to."
     )
     probe: Probe | None = Field(
         None,
@@ -315,19 +310,18 @@ class ApplicationSpec(Document):
         5,
         ge=1,
         le=9,
-        description="Importance. Tier 1 is placed first; later tiers may have to give up replicas.",
+        description="Priority. Tier 1 is placed first; tiers with higher numbers may be scaled down to free capacity.",
     )
     survives: Literal["provider", "region", "datacenter", "cluster"] | None = Field(
         None,
-        description="Promise that the application outlives the loss of any one such domain. `failover survivability` checks it.",
+        description="Objective: the application survives the loss of any one domain of this kind, such as `region`. Checked by `failover survivability`.",
     )
     rto: Duration | None = Field(
         None,
-        description="Promise that clients are served elsewhere this soon after a loss. Drills and real incidents are measured "
-        "against it. Needs `dns`.",
+        description="Recovery time objective: `3m` means that clients are served elsewhere within three minutes of a loss. Drills and real incidents are measured against this value. Needs `dns`.",
     )
     windows: list[WindowDocument] = Field(
-        [], max_length=1000, description="Hours in which other weights or groups hold."
+        [], max_length=1000, description="Time windows in which different weights or groups apply."
     )
     team: TeamDocument | None = Field(
         None,

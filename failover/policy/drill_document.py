@@ -33,16 +33,16 @@ class DrillSpec(Document):
         description="When it starts: minute, hour, day, month, weekday. Default: only by `failover drill run`.",
     )
     timezone: OneLine = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
-    suspended: bool = Field(False, description="`cron` does not start it. A person still can.")
+    suspended: bool = Field(
+        False, description="Disables the `cron` schedule. You can still start the drill by hand."
+    )
     domains: list[OneLine] = Field(
         min_length=1,
         max_length=1000,
-        description="Domains such as `region/eu-west`. Each drill plays one, in turn.",
+        description="Domains such as `region/eu-west`. Each drill tests the next one in turn.",
     )
     how: Literal["plan", "application", "region", "traffic"] = Field(
-        description="`plan` changes nothing: it plans the loss, and checks rights, credentials and standbys live. `application` "
-        "moves `applications` away and back. `region` drains the domain, holds it away, and brings it back. "
-        "`traffic` moves only the clients away and back, as `drain --keep-running` does: it stops nothing in the domain."
+        description="`plan` changes nothing: it plans for the loss, and checks permissions, credentials and standbys live. `application` moves `applications` away and back. `region` drains the domain, waits, and fails back. `traffic` moves only traffic away and back, and keeps the domain's replicas running, like `drain --keep-running`."
     )
     applications: list[Name] = Field(
         [],
@@ -52,13 +52,13 @@ class DrillSpec(Document):
     databases: list[Name] = Field(
         [],
         max_length=100,
-        description="Databases that take part by a planned switch. The others stay, with the applications beside them.",
+        description="Databases that the drill switches over. Other databases stay in place, as do applications that run `beside` them.",
     )
-    hold: Duration = Field(600.0, description="How long the domain stays away after its drain.")
+    hold: Duration = Field(600.0, description="How long the domain stays drained.")
     stop_at: Percent = Field(
         f"{STOP_AT:g}%",
         validate_default=True,
-        description="The drill turns home once more of an application's requests by name fail.",
+        description="The drill fails back early if more than this share of an application's requests through DNS fail.",
     )
 
 

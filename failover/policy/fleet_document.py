@@ -55,8 +55,7 @@ class ClusterProbe(Probe):
 
     address: AddressOrName | None = Field(
         None,
-        description="Address or host name that is probed. Default: those of `endpoint`. For a cluster whose endpoint answers only while an "
-        "application runs there: that of something that always does, such as what `failover join --responder` starts.",
+        description="Address or host name to probe. Default: those of `endpoint`. If the endpoint answers only while an application runs, give an address that always answers, such as that of `failover join --responder`.",
     )
 
 
@@ -110,11 +109,11 @@ class TimingDocument(Document):
         None, description="How long a quorum must see an outage before automation acts. At most 1h."
     )
     inventory_interval: Duration | None = Field(
-        None, description="Time between two readings of a cluster's nodes and workloads."
+        None, description="Time between two inventories of a cluster's nodes and workloads."
     )
     inventory_max_age: Duration | None = Field(
         None,
-        description="A cluster whose last reading is older takes no replicas. At least two `inventoryInterval`.",
+        description="A cluster whose inventory is older than this gets no replicas. At least twice `inventoryInterval`.",
     )
     lease: Duration | None = Field(
         None, description="How long a controller leads without renewing its lease."
@@ -219,8 +218,7 @@ class ClusterFacts(DomainFacts):
     )
     assumed_free: Amounts = Field(
         {},
-        description="Free resources to count on beside the nodes that exist, because an autoscaler adds nodes on "
-        "demand: `cpu`, `memory` and `pods`. `failover join` writes it from the autoscaler's limits; `{}` keeps it from that.",
+        description="Extra free capacity to assume because an autoscaler adds nodes on demand: `cpu`, `memory` and `pods`. `failover join` fills this in from the autoscaler's limits, unless you set `{}`.",
     )
 
 
@@ -281,7 +279,7 @@ class VantageDocument(Document):
     )
     controller: bool = Field(
         False,
-        description="This vantage is a controller itself. At least one is; of several, `run --vantage` says which.",
+        description="This vantage is a controller. At least one vantage must be. With several, `run --vantage` tells each controller its vantage.",
     )
     token_sha256: TokenDigests = Field(
         None,
@@ -310,7 +308,7 @@ class FleetSpec(Document):
         ge=0,
         le=90,
         strict=False,
-        description="Percent of a cluster's free resources that plans leave unused, because free room is spread over nodes.",
+        description="Percent of a cluster's free capacity that plans leave unused, because that capacity is fragmented across nodes.",
     )
     journal_retention_days: int | None = Field(
         None,

@@ -14,8 +14,7 @@ class GuardsSpec(Document):
         1,
         ge=1,
         le=100,
-        description="Regions that may be away at the same time: evacuated or steered away from, and not healthy again. "
-        "Fleets of four and more regions: half of them by default.",
+        description="Most regions that may be evacuated or steered away from, and still unhealthy, at the same time. Default with four or more regions: half of them.",
     )
     per_hour: int = Field(
         1,
@@ -34,8 +33,7 @@ class GuardsSpec(Document):
         None,
         ge=1,
         le=1000,
-        description="Regions that may begin to fail at once, less than two intervals and a timeout apart. One more, and all "
-        "automation stops. Default: 1 of up to 5 regions, 34 % of more.",
+        description="Most regions that may start to fail at once, meaning less than two probe intervals plus a timeout apart. If more fail, all automation freezes. Default: 1 with up to 5 regions, otherwise 34 % of the regions.",
     )
     changes_per_second: float | None = Field(
         None,
@@ -54,8 +52,7 @@ class GuardsSpec(Document):
     )
     add_replicas: Literal["on-suspicion", "on-verdict"] = Field(
         "on-suspicion",
-        description="When replacements start, for applications with `mode: auto`: while the loss of a cluster is still being "
-        "confirmed, in free room only, or once it is. Replicas that were not needed are removed after 10 minutes.",
+        description="When replacement replicas start in `mode: auto`: while a loss is still being confirmed (pre-scaling, in free capacity only), or after confirmation. Unneeded replicas are removed after 10 minutes.",
     )
     soak: Duration = Field(
         60.0,

@@ -31,17 +31,17 @@ class NotifierSpec(Document):
     )
     severity: Literal["page", "warn", "info", "none"] = Field(
         "page",
-        description="The lowest severity that it gets. `none`: only heartbeats, and messages by `otherwise`.",
+        description="The lowest severity sent to this notifier. `none`: only heartbeats, and messages redirected by `otherwise`.",
     )
     applications: list[Name] = Field(
         [],
-        description="It gets only conditions that concern one of these applications. Default: all conditions.",
+        description="Send only conditions that concern one of these applications. Default: all conditions.",
     )
     otherwise: Name | None = Field(
         None,
-        description="The notifier that gets the messages which this one refuses, or does not take within 30 s.",
+        description="Fallback notifier for messages that this notifier rejects, or does not accept within 30 s.",
     )
     heartbeat: Duration | None = Field(
         None,
-        description="`webhook`, `alertmanager`: the acting controller sends a heartbeat this often, 1s to 24h, for a dead man's switch.",
+        description="`webhook`, `alertmanager`: the leader sends a heartbeat this often, 1s to 24h, for a dead man's switch.",
     )

@@ -31,9 +31,9 @@ class UserSpec(Document):
         alias="tokenSHA256", description="Digest of its token, or a list of two during a rotation."
     )
     expires: Moment | None = Field(
-        None, description="Date (from midnight UTC) or RFC 3339 time from which its tokens open nothing."
+        None, description="When the user's tokens expire: a date (from midnight UTC) or an RFC 3339 time."
     )
     applications: list[Name] = Field(
         [],
-        description="It changes only these applications, and cannot push the whole policy, pause or cordon. An admin may push those that have `team`. Default: all.",
+        description="The user may change only these applications, and cannot push the whole policy, pause or cordon. An admin may push those that have `team`. Default: all.",
     )

@@ -70,8 +70,7 @@ class ZoneSpec(Document):
     )
     fence: Literal["best-effort", "selftested"] | None = Field(
         None,
-        description="Required where the provider does not promise to refuse a stale controller's change, as at `cloudflare` and at switches. "
-        "`best-effort` accepts that. `selftested` says that `failover dns selftest` has seen the refusal in this zone.",
+        description="Required if the provider may accept a former leader's changes, as with `cloudflare`, global load balancers and routing controls. `best-effort` accepts that risk. `selftested` states that `failover dns selftest` saw this zone reject such a change.",
     )
     credentials_file: OneLine = Field(
         "",
@@ -85,7 +84,7 @@ class ZoneSpec(Document):
     )
     credentials_expire: OneLine = Field(
         "",
-        description="Date on which the credentials end, as YYYY-MM-DD. `status` warns from 60 days before.",
+        description="Expiry date of the credentials, as YYYY-MM-DD. `status` warns from 60 days before.",
     )
     endpoint: OneLine = Field(
         "",
@@ -120,8 +119,7 @@ class ZoneSpec(Document):
     )
     prepare: bool = Field(
         False,
-        description="`route53`: keep a Route 53 health check beside each weighted record, so that it stops answering with a "
-        "dead endpoint while the API is away. See `failover dns prepare`.",
+        description="`route53`: keep a health check for each weighted record, so that Route 53 stops returning a dead endpoint even while its API is down. See `failover dns prepare`.",
     )
     timeout: Duration = Field(
         3.0, description="Time limit of one request, 100ms to 30s. At Azure the default is 10s."
