@@ -83,7 +83,8 @@ def database_rejoin(
     watch: Annotated[
         bool,
         typer.Option(
-            "--watch", help="Wait until the member follows the writer. Without --discard, change nothing."
+            "--watch",
+            help="Wait until the member follows the writer (replicates from the primary). Without --discard, change nothing.",
         ),
     ] = False,
     reason: Reason = "",

@@ -47,7 +47,8 @@ AllAtOnce = Annotated[
     ),
 ]
 Strict = Annotated[
-    bool, typer.Option("--strict", help="Fail too if a cluster does not answer and is owed the change.")
+    bool,
+    typer.Option("--strict", help="Also fail if a cluster does not answer, so its change stays pending."),
 ]
 
 

@@ -153,7 +153,7 @@ def rotate_tokens(
 def unjoin(
     cluster: Annotated[str, typer.Argument(metavar="CLUSTER")],
     gone: Annotated[
-        bool, typer.Option("--gone", help="It cannot be asked and never comes back: forget it.")
+        bool, typer.Option("--gone", help="Forget a cluster that cannot be asked and will never return.")
     ] = False,
     cascade: Annotated[
         bool,
