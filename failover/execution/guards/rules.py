@@ -35,7 +35,7 @@ FIRM, BY_NAME, AUTOMATION = Firmness.FIRM, Firmness.BY_NAME, Firmness.AUTOMATION
 
 _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     # leadership, journal and plan
-    ("lease", "I22", FIRM, "only the controller that holds the lease sends changes, and none in the margin before it ends"),
+    ("lease", "I22", FIRM, "only the controller that holds the lease sends changes, and it stops `leaseMargin` before the lease expires"),
     ("epoch", "I22", FIRM, "every change carries the current leader's epoch (the number of its term)"),
     ("journal", "I20", FIRM, "nothing is changed while the journal cannot be written"),
     ("doubt", "I28", FIRM, "nothing is changed while the journal is unverified: missing, restored, or inconsistent with the fleet"),
