@@ -89,8 +89,7 @@ class DatabaseSpec(Document):
     )
     promote: Literal["person", "when-fenced", "unfenced"] = Field(
         "person",
-        description="Who promotes a copy once the writer is lost: only a `person`; automation once the old writer is seen to be "
-        "stopped (`when-fenced`); or also once its region has been down for `after` (`unfenced`), which accepts two writers.",
+        description="Who promotes a standby database when the primary is lost. `person`: only you. `when-fenced`: automation, once the old primary is confirmed stopped. `unfenced`: also once the primary's region has been down for `after`, which accepts two writers (two primaries at once).",
     )
     after: Duration | None = Field(
         None, description="`unfenced`, required: how long the primary's region must be down. At least 30s."
@@ -99,7 +98,9 @@ class DatabaseSpec(Document):
         None,
         description="`patroni`, `aurora-global`, required: acknowledges that these systems cannot reject a former leader's changes.",
     )
-    dns: WriterNameDocument | None = Field(None, description="A name that follows the writer.")
+    dns: WriterNameDocument | None = Field(
+        None, description="A DNS name that follows the writer: it points to the current primary."
+    )
     global_cluster: Name | None = Field(
         None, description="`aurora-global`, required: identifier of the global cluster."
     )

@@ -87,13 +87,16 @@ class WorkloadDocument(Document):
         "`scale` subresource.",
     )
     api_version: Annotated[str, Field(pattern=API_VERSION_PATTERN)] | None = Field(
-        None, description="Of another kind, required: such as `apps.kruise.io/v1alpha1`."
+        None,
+        description="Required for a custom workload kind: its API version, such as `apps.kruise.io/v1alpha1`.",
     )
     plural: Name | None = Field(
-        None, description="Of another kind: its resource. Default: guessed from `kind`."
+        None,
+        description="For a custom workload kind: its plural resource name. Default: guessed from `kind`.",
     )
     replicas_field: Annotated[str, Field(pattern=KEY_PATTERN)] = Field(
-        "replicas", description="Of another kind: the key of its `spec` that its `scale` subresource sets."
+        "replicas",
+        description="For a custom workload kind: the `spec` key that its `scale` subresource sets.",
     )
     namespace: Name = Field(description="Namespace of the object.")
     name: Name | None = Field(None, description="Name of the object. `name` or `names` is required.")
@@ -106,8 +109,7 @@ class WorkloadDocument(Document):
     )
     volumes: Literal["local", "shared", "replicated"] = Field(
         "local",
-        description="`shared` or `replicated`: a single writer finds its data in each of its clusters, so a person may move it. "
-        "With `local` volume claims it would start empty, or on old data, and stays where it is.",
+        description="`shared` or `replicated`: a single writer's data is available in all its clusters, so you may move the workload. `local`: the workload stays in place, because elsewhere it would start with empty or outdated volumes.",
     )
     requests: Amounts = Field(
         {},
@@ -266,8 +268,7 @@ class ApplicationSpec(Document):
     )
     replicas: Literal["divided", "each"] | None = Field(
         None,
-        description="`divided`: a workload's replicas are a number over all clusters. `each`: every serving cluster runs that "
-        "number. Default: `each` where a manifest leaves replicas out, or says 1 beside other workloads; else `divided`.",
+        description="`divided`: a workload's replica count is a total, split among the clusters. `each`: every serving cluster runs that count. Default: `each` if a manifest omits replicas, or sets 1 in an application with other workloads; otherwise `divided`.",
     )
     placement: list[PlacementDocument] = Field(
         [],
@@ -299,8 +300,7 @@ class ApplicationSpec(Document):
     )
     check: bool = Field(
         True,
-        description="Whether vantages check that its clients are served, at each cluster and through DNS (docs/guides/checks.md). "
-        "With `false` it is `unverified` and failing requests do not page. A `probe` is still sent.",
+        description="Whether vantages check that the application serves clients, at each cluster and through DNS (docs/guides/checks.md). With `false`, the application is `unverified` and failing requests do not page. A `probe` is still sent.",
     )
     failback_steps: list[Annotated[int, Field(ge=1, le=100)]] = Field(
         [10, 50, 100],

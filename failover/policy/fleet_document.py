@@ -229,8 +229,8 @@ class ClusterDocument(ClusterFacts, Named):
 class ClusterSpec(ClusterFacts):
     """A cluster of the fleet in a document of its own, as `failover join` writes it."""
 
-    provider: Name = Field(description="Its provider. The Fleet may name it as well.")
-    region: Name = Field(description="Its region. A name belongs to one provider.")
+    provider: Name = Field(description="The cluster's provider, which may also appear in the Fleet.")
+    region: Name = Field(description="The cluster's region. A region name belongs to only one provider.")
     datacenter: Name | None = Field(None, description="Its datacenter. Default: the name of the region.")
     probes: Probes = Field(
         Probes(), description="Private ranges that probes may go to, beside those that the Fleet names."
@@ -290,7 +290,7 @@ class VantageDocument(Document):
     )
     references: list[ReferenceDocument] = Field(
         [],
-        description="Addresses by which the vantage checks itself. While fewer than two answer, it does not vote.",
+        description="Addresses that the vantage probes to test its own network. The vantage does not vote while fewer than two answer.",
     )
 
 

@@ -27,7 +27,7 @@ class GuardsSpec(Document):
         2,
         ge=1,
         le=1000,
-        description="The same in 24 hours. Fleets of six and more regions: half of them by default.",
+        description="Like `perHour`, but for 24 hours. Default with six or more regions: half of them.",
     )
     correlated_limit: int | None = Field(
         None,

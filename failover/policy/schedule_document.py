@@ -18,10 +18,7 @@ class ScheduleSpec(Document):
     job: Literal[
         "deep-probe", "validate", "report", "drain", "failback", "rebalance", "survivability", "deploy"
     ] = Field(
-        description="`deep-probe` reads every cluster and zone and checks the access rights. `validate` does what `failover "
-        "validate --live` does. `report` puts the state of the fleet into one sentence. `survivability` checks the loss of "
-        "every domain. `drain` and `failback` move `domain`. `rebalance` moves replicas to a better placement. `deploy` puts "
-        "objects right that differ from the version deployed last, and never brings a new one."
+        description="`deep-probe` reads every cluster and zone and checks permissions. `validate` runs `failover validate --live`. `report` summarizes the fleet in one sentence. `survivability` checks the loss of every domain. `drain` and `failback` act on `domain`. `rebalance` moves replicas to a better placement. `deploy` corrects drift from the last deployed version, and never deploys a new version."
     )
     domain: OneLine = Field("", description="Domain of a `drain` or a `failback`, such as `region/eu-west`.")
     reason: Words = Field("", description="Reason that the run's report gives.")

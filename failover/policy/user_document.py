@@ -24,8 +24,7 @@ class UserSpec(Document):
     """A person or a pipeline that gives commands over the network."""
 
     role: Literal["viewer", "responder", "admin"] = Field(
-        description="A `viewer` looks. A `responder` also moves, approves, pauses and overrides. An `admin` also deploys, deletes "
-        "and pushes policies."
+        description="A `viewer` has read-only access. A `responder` can also move replicas and traffic, approve, pause and override. An `admin` can also deploy, delete and push policies."
     )
     token_sha256: TokenDigests = Field(
         alias="tokenSHA256", description="Digest of its token, or a list of two during a rotation."
