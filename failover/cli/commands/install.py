@@ -44,7 +44,7 @@ RestoreOverrides = Annotated[
     _option(
         "--override",
         "RULE",
-        "Restart controllers in spite of an unanswered loss (outage), or of a run under way (open-run).",
+        "Restart controllers despite an unhandled outage (outage) or a run in progress (open-run).",
     ),
 ]
 
@@ -54,13 +54,11 @@ def install(
     context: ControllerContexts = None,
     image: Annotated[
         list[str] | None,
-        _option("--image", "[CLUSTER=]IMAGE", "By default the one that runs. Another one upgrades."),
+        _option("--image", "[CLUSTER=]IMAGE", "A new image upgrades. Default: the running image."),
     ] = None,
     address: Annotated[
         list[str] | None,
-        _option(
-            "--address", "CLUSTER=HOST", "An address of its nodes, where a cluster has no load balancers."
-        ),
+        _option("--address", "CLUSTER=HOST", "A node address, for a cluster without load balancers."),
     ] = None,
     values: Annotated[
         list[str] | None,
@@ -68,19 +66,19 @@ def install(
     ] = None,
     vantage: Annotated[
         list[str] | None,
-        _option("--vantage", "NAME", "Add a vantage for a machine outside, and print its unit."),
+        _option("--vantage", "NAME", "Add an external vantage, and print its systemd unit."),
     ] = None,
     reference: Annotated[
         list[str] | None,
-        _option("--reference", "ADDRESS[:PORT]", "By which vantages check their own network; give two."),
+        _option("--reference", "ADDRESS[:PORT]", "Address for vantages to test their network; give two."),
     ] = None,
-    admin: Annotated[str, _option("--admin", "NAME", "Of the first admin; `admin` by default.")] = "admin",
+    admin: Annotated[str, _option("--admin", "NAME", "Name of the first admin user.")] = "admin",
     renew: Annotated[bool, typer.Option("--renew", help="Replace the certificates.")] = False,
     new_ca: Annotated[
-        bool, typer.Option("--new-ca", help="Renew them with a new CA, because its key is lost.")
+        bool, typer.Option("--new-ca", help="Renew with a new CA, if the old CA's key is lost.")
     ] = False,
     replace: Annotated[
-        str, _option("--replace", "CLUSTER", "Its controller and member of etcd are lost for good.")
+        str, _option("--replace", "CLUSTER", "Replace a permanently lost controller and etcd member.")
     ] = "",
     restore: Restore = "",
     adopt: AdoptInstallation = False,
