@@ -88,7 +88,7 @@ class DnsConnection:
         """Send one message and return its answer.
 
         `before_send` is called right before the bytes are written, and may raise to stop them (I22). Raises NotSent,
-        NoAnswer, BadAnswer, dns.tsig.PeerError (the server refused our signature), dns.exception.TooBig.
+        NoDnsAnswer, BadAnswer, dns.tsig.PeerError (the server refused our signature), dns.exception.TooBig.
         """
         async with self._slots:
             while message.id in self._waiting:
