@@ -76,9 +76,11 @@ def test_a_person_promotes_and_the_old_writer_returns(reader: Reader) -> None:
 
     switch(shop.lab, "region", "north", on=False)
     until_found(shop, "copy-diverged")
+    rejoin = 'failover database rejoin orders --discard --reason "its last writes are saved" --yes'
     said = reader.follow(
         "runbooks/old-writer-is-back.md",
         before={"failover failback": cloned_by_hand},
+        names={rejoin: f"{rejoin} </dev/null 2>&1 | cat"},  # in a terminal it would wait for the clone
         shows={"failover database rejoin": "By hand"},
         ends={"failover database status": UNWELL, "failover database rejoin": (exits.REFUSED,)},
     )
