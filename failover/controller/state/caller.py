@@ -10,7 +10,7 @@ from failover.model.user import User
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
-    """Who sent a command.
+    """The sender of a command.
 
     `user`: None on the controller's own machine, where every command is permitted. `brief`: omit the plan from the answer.
     `unled`: no controller and no other command is running. `blank_receipt`: the journal entry for a user's change, still

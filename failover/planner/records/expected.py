@@ -16,7 +16,7 @@ def expected_set(
     application: ApplicationName,
     away: Collection[tuple[ClusterName, ApplicationName]],
 ) -> RecordSet:
-    """What the last run wrote, without the addresses that no provider holds and whose clusters await a failback.
+    """The record set that the last run wrote, without the addresses that no provider holds and whose clusters await a failback.
 
     For example, a person removes a dead address just before the evacuation, which then has nothing to write. Only the failback
     may restore that address. `held`: the record at each provider that has it.
