@@ -22,7 +22,7 @@ def measure() -> list[Figure]:
     with tempfile.TemporaryDirectory(prefix="bench-") as name, empty_clusters(Path(name)) as fleet:
         began = time.monotonic()
         fleet.init_and_join()
-        fleet.type(f"failover install east west onprem --image {IMAGE} --yes {PATIENTLY}")
+        fleet.type(f"failover install east west central --image {IMAGE} --yes {PATIENTLY}")
         fleet.until("a status that says OK", lambda: fleet.headline().startswith("OK"))
         took_s = time.monotonic() - began
         gap_s = fleet.longest_gap_s(lambda: fleet.type(f"failover install --image {NEXT_IMAGE} --yes"))

@@ -204,7 +204,7 @@ def test_clusters_come_and_go(tmp_path: Path) -> None:
     try:
         newcomer = Reader(shop, tmp_path)
         newcomer.begins_anew()
-        names = {"east": "north-1", "west": "south-1", "onprem": "west-1", "CONTEXT...": "south-1 west-1"}
+        names = {"east": "north-1", "west": "south-1", "central": "west-1", "CONTEXT...": "south-1 west-1"}
         died = {
             "failover deploy": lambda: write_files(tmp_path / "policies", "clusters.md"),
             "failover evacuate": lambda: switch(shop.lab, "region", "north", on=True),
@@ -411,7 +411,7 @@ def test_what_is_looked_up(page: str, reader: Reader) -> None:
 def test_what_is_looked_up_after_an_installation(reader: Reader) -> None:
     """The story of docs/guides/clusters.md types `init`."""
     reader.follow(
-        "docs/guides/installation.md", ends=LOOKS, again=False, without=("failover init east west onprem",)
+        "docs/guides/installation.md", ends=LOOKS, again=False, without=("failover init east west central",)
     )
 
 

@@ -33,12 +33,12 @@ RUN_ELSEWHERE = {
     ),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
         "failover install --renew",
-        "failover install east west onprem --image registry.example/failover:0.2",
+        "failover install east west central --image registry.example/failover:0.2",
         "failover init east west --fleet prod --example web",
         "failover join east west --endpoint service/ingress-nginx/ingress-nginx-controller",
-        "failover join third --witness",
-        "failover install east west third --image registry.example/failover:0.2",
-        "failover join east west onprem --endpoint service/ingress-nginx/ingress-nginx-controller",
+        "failover join central --witness",
+        "failover install east west central --image registry.example/failover:0.2",
+        "failover join east west central --endpoint service/ingress-nginx/ingress-nginx-controller",
     ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
@@ -55,18 +55,18 @@ RUN_ELSEWHERE = {
         "make e2e-down",
     ),
     "tests/real/test_installation.py types it, on real clusters and with addresses of this machine.": (
-        "failover rbac --fence --cluster eu-west-a1 | kubectl --context eu-west-a1 apply -f -",
-        "kubectl --context eu-west-a1 config view --minify --flatten --raw > eu-west-a1.yaml",
-        "kubectl --kubeconfig eu-west-a1.yaml config unset users",
-        "kubectl --kubeconfig eu-west-a1.yaml config set users.failover.tokenFile eu-west-a1.token",
-        "kubectl --kubeconfig eu-west-a1.yaml config set-context --current --user failover",
+        "failover rbac --fence --cluster east | kubectl --context east apply -f -",
+        "kubectl --context east config view --minify --flatten --raw > east.yaml",
+        "kubectl --kubeconfig east.yaml config unset users",
+        "kubectl --kubeconfig east.yaml config set users.failover.tokenFile east.token",
+        "kubectl --kubeconfig east.yaml config set-context --current --user failover",
         (
-            "kubectl --context eu-west-a1 --namespace failover create token failover --duration 720h > "
-            "eu-west-a1.token"
+            "kubectl --context east --namespace failover create token failover --duration 720h > "
+            "east.token"
         ),
         (
-            "kubectl --kubeconfig eu-west-a1.yaml --namespace failover create token failover --duration 720h > "
-            "eu-west-a1.new && mv eu-west-a1.new eu-west-a1.token"
+            "kubectl --kubeconfig east.yaml --namespace failover create token failover --duration 720h > "
+            "east.new && mv east.new east.token"
         ),
         "(umask 077; tsig-keygen -a hmac-sha256 failover > tsig.key)",
         (

@@ -40,7 +40,7 @@ def _use_certificate(name: str) -> Callable[[Region], object]:
 SHOP_FAULTS = {
     "missing-ingress": ShopFault(begin=_kubectl("delete ingress/web"), end=_apply_shop, regions=("east",)),
     "wrong-certificate": ShopFault(
-        begin=_use_certificate("other"), end=_use_certificate("shop"), regions=("onprem",)
+        begin=_use_certificate("other"), end=_use_certificate("shop"), regions=("central",)
     ),
     "zero-replicas": ShopFault(
         begin=_kubectl("scale deployment/web --replicas 0"), end=_apply_shop, regions=REGIONS

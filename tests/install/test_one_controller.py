@@ -48,20 +48,20 @@ def test_it_takes_the_store_along(fleet: Installation) -> None:
 
 def test_it_grows_to_three_with_a_new_ca(fleet: Installation) -> None:
     west = fleet.regions["west"]
-    assert "`failover install east`" in fleet.type(f"failover join onprem --endpoint {INGRESS_SERVICE}")
+    assert "`failover install east`" in fleet.type(f"failover join central --endpoint {INGRESS_SERVICE}")
     (fleet.laptop.home / ".local/state/failover/installations/prod/ca.key").unlink()
-    assert "add --new-ca" in fleet.type("failover install east west onprem --yes", exits.ERROR)
+    assert "add --new-ca" in fleet.type("failover install east west central --yes", exits.ERROR)
     before = fleet.pods()
     west.offer_load_balancers(False)
-    fleet.type("failover install east west onprem --new-ca --yes --timeout 2", exits.ERROR)
+    fleet.type("failover install east west central --new-ca --yes --timeout 2", exits.ERROR)
     assert fleet.pods() == before, "west keeps its vantage while its Service has no address"
     west.offer_load_balancers(True)
-    fleet.type(f"failover install east west onprem --new-ca --yes {PATIENTLY}")
+    fleet.type(f"failover install east west central --new-ca --yes {PATIENTLY}")
     status = fleet.status()
     assert status["pause"]["reason"] == "on the laptop"
     assert (status["doubt"], len(status["controllers"])) == ("", 3)
     assert "west is not replaced" in fleet.type("failover install --replace west", exits.USAGE)
-    assert "you do not name onprem, west" in fleet.type("failover install east --yes", exits.REFUSED)
+    assert "you do not name central, west" in fleet.type("failover install east --yes", exits.REFUSED)
 
 
 def test_certificates_are_renewed_without_a_gap_and_only_one_command_works(fleet: Installation) -> None:

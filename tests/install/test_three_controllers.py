@@ -22,7 +22,7 @@ from tests.e2e.rig.rig import REGIONS
 from tests.install.installation import PATIENTLY, WEB, Installation, empty_clusters, words
 from tests.servers.kubernetes.controlplane import ControlPlane, running, write_kubeconfig
 
-INSTALL = f"failover install east west onprem --image {IMAGE} --yes"
+INSTALL = f"failover install east west central --image {IMAGE} --yes"
 INSTALL_WITH_REFERENCES = f"{INSTALL} {policies.REFERENCE_OPTIONS}"
 RESTRICTED = "label namespace failover pod-security.kubernetes.io/enforce=restricted"
 DEFAULT_CLASS = "annotate --overwrite storageclass standard storageclass.kubernetes.io/is-default-class"
@@ -96,11 +96,11 @@ def write_kubeconfig_without_admin(fleet: Installation, name: str) -> None:
 
 
 def on_node_ports(fleet: Installation) -> str:
-    return f"--address onprem={fleet.regions['onprem'].node_address}"
+    return f"--address central={fleet.regions['central'].node_address}"
 
 
 def test_bad_input_is_named_and_changes_nothing(fleet: Installation) -> None:
-    assert "survive the loss of neither" in fleet.type(INSTALL.replace(" onprem", ""), exits.USAGE)
+    assert "survive the loss of neither" in fleet.type(INSTALL.replace(" central", ""), exits.USAGE)
     fleet.laptop.write(
         "wrong.yaml", "service: {type: NodePort, address: a.test, loadBalancerSourceRanges: [192.0.2.0/24]}"
     )
@@ -118,13 +118,13 @@ def test_bad_input_is_named_and_changes_nothing(fleet: Installation) -> None:
     assert "east: you may not read" in fleet.type(f"{INSTALL} --kubeconfig plain", exits.ERROR)
     plan = fleet.type(INSTALL.removesuffix("--yes"), exits.USAGE)
     assert "add --yes" in plan
-    assert re.search(r"etcd's image is gcr.io/etcd-development/etcd:v[\d.]+ in east, west, onprem", plan)
+    assert re.search(r"etcd's image is gcr.io/etcd-development/etcd:v[\d.]+ in east, west, central", plan)
     assert releases(fleet) == []
 
 
 def test_the_printed_chart_passes_a_dry_run(fleet: Installation) -> None:
     fleet.laptop.write("more.yaml", "{heartbeat: {enabled: true}, networkPolicy: {enabled: true}}")
-    addresses = "--address east=192.0.2.1 --address west=west.example.net --address onprem=2001:db8::1"
+    addresses = "--address east=192.0.2.1 --address west=west.example.net --address central=2001:db8::1"
     fleet.type(f"{INSTALL} --print printed --values more.yaml {addresses}")
     fleet.type("failover unpack chart chart")
     for name in ("east", "west"):
@@ -155,11 +155,11 @@ def test_the_printed_chart_passes_on_the_newer_kubernetes(
 def test_a_missing_load_balancer_and_a_missing_image_are_named(fleet: Installation) -> None:
     policies.add_pager(fleet.rig)
     policies.add_zone(fleet.rig)
-    fleet.regions["onprem"].offer_load_balancers(False)
+    fleet.regions["central"].offer_load_balancers(False)
     shown = fleet.type(f"{INSTALL_WITH_REFERENCES} --timeout 3", exits.ERROR)
-    assert re.search("onprem: .* no load balancer address.*--address onprem=", shown)
+    assert re.search("central: .* no load balancer address.*--address central=", shown)
     shown = fleet.type(f"{INSTALL_WITH_REFERENCES} {on_node_ports(fleet)} --image missing", exits.ERROR)
-    fleet.regions["onprem"].offer_load_balancers(True)
+    fleet.regions["central"].offer_load_balancers(True)
     assert "cannot pull the image missing" in shown
     assert 'Failed to pull image "missing"' in shown, "the kubelet's event"
 
@@ -249,7 +249,7 @@ def test_a_renewal_pages_nobody_and_blames_no_region(fleet: Installation) -> Non
 
 
 def test_the_leaders_cluster_is_lost_and_replaced(fleet: Installation) -> None:
-    assert "`failover install east west onprem`" in fleet.type("failover join east")
+    assert "`failover install east west central`" in fleet.type("failover join east")
     fleet.until("nine replicas in the status", lambda: fleet.status()["applications"][0]["ready"] == 9)
     lost, earlier_pages = fleet.leader(), fleet.pages()
     region, left = fleet.regions[lost], [name for name in REGIONS if name != lost]

@@ -18,7 +18,7 @@ from tests.e2e.rig.laptop import Laptop, make_folder
 from tests.e2e.rig.region import Region
 from tests.e2e.rig.waiting import RigError, until
 
-REGIONS = ("east", "west", "onprem")
+REGIONS = ("east", "west", "central")
 """As in docs/guides/installation.md."""
 
 
