@@ -18,11 +18,11 @@ spec:
       namespace: shop
       name: web
       placement:           # the Deployment has to exist in each cluster; 0 replicas are enough
-        - {cluster: eu-west-a1, weight: 2, min: 2, max: 40}
-        - {cluster: eu-west-b1, weight: 2, min: 2, max: 40}
-        - {cluster: us-east-a1, weight: 1, min: 1, max: 40}
-        - {cluster: us-east-a2, weight: 1, min: 1, max: 40}
-        - {cluster: ap-south-a1, weight: 1, min: 1, max: 20}
+        - {cluster: west, weight: 2, min: 2, max: 40}
+        - {cluster: west-2, weight: 2, min: 2, max: 40}
+        - {cluster: east, weight: 1, min: 1, max: 40}
+        - {cluster: east-2, weight: 1, min: 1, max: 40}
+        - {cluster: central, weight: 1, min: 1, max: 20}
       spread:
         - {over: region, atLeast: 2, atMost: 70}   # at most 70 % of the replicas in one region, where there is room
   windows:                 # more replicas in India while it is day there
@@ -43,17 +43,17 @@ spec:
       namespace: ledger
       name: api
       placement:
-        - {cluster: eu-west-a1, weight: 1, min: 2}
-        - {cluster: us-east-a1, weight: 1, min: 2}
+        - {cluster: west, weight: 1, min: 2}
+        - {cluster: east, weight: 1, min: 2}
     - kind: StatefulSet
       namespace: ledger
       name: database
       writers: single      # the default for StatefulSets: automation never moves it, because the old writer may be alive
       placement:
-        - {cluster: eu-west-a1, weight: 1}
-        - {cluster: us-east-a1, weight: 1}
+        - {cluster: west, weight: 1}
+        - {cluster: east, weight: 1}
   dns:
-    - {name: ledger.example.test, zone: example-test, type: CNAME, ttl: 60s, publish: first, clusters: [eu-west-a1, us-east-a1]}
+    - {name: ledger.example.test, zone: example-test, type: CNAME, ttl: 60s, publish: first, clusters: [west, east]}
 ---
 # The last tier: placed last, and the first to give up replicas for the shop.
 apiVersion: failover/v1alpha1
@@ -74,4 +74,4 @@ spec:
         - {domain: provider/own-machines, group: 0}
         - {domain: region/us-east, group: 1}         # only what the first group has no room for
         - {labels: {gdpr: "yes"}, group: 2}
-      exclude: [eu-west-b1]
+      exclude: [west-2]

@@ -23,18 +23,18 @@ spec:
           datacenters:
             - name: eu-west-a
               clusters:
-                - name: eu-west-a1
+                - name: west
                   endpoint:
                     ipv4: [198.51.100.11]          # what A records publish
-                    hostname: eu-west-a1.example.net  # what a CNAME points to, and what probes ask for
-                  access: {kubeconfig: kubeconfig.yaml, context: eu-west-a1}
+                    hostname: west.example.net  # what a CNAME points to, and what probes ask for
+                  access: {kubeconfig: kubeconfig.yaml, context: west}
                   fence: policy                    # the admission policy of `failover rbac --fence` is installed
                   probe: {kind: https, path: /healthz, bodyContains: ok}
             - name: eu-west-b
               clusters:
-                - name: eu-west-b1
-                  endpoint: {ipv4: [198.51.100.12], hostname: eu-west-b1.example.net}
-                  access: {kubeconfig: kubeconfig.yaml, context: eu-west-b1}
+                - name: west-2
+                  endpoint: {ipv4: [198.51.100.12], hostname: west-2.example.net}
+                  access: {kubeconfig: kubeconfig.yaml, context: west-2}
                   fence: policy
                   probe: {kind: https, path: /healthz, bodyContains: ok}
         - name: us-east
@@ -42,14 +42,14 @@ spec:
           datacenters:
             - name: us-east-a
               clusters:
-                - name: us-east-a1
-                  endpoint: {ipv4: [198.51.100.21], hostname: us-east-a1.example.net}
-                  access: {kubeconfig: kubeconfig.yaml, context: us-east-a1}
+                - name: east
+                  endpoint: {ipv4: [198.51.100.21], hostname: east.example.net}
+                  access: {kubeconfig: kubeconfig.yaml, context: east}
                   fence: policy
                   probe: {kind: https, path: /healthz, bodyContains: ok}
-                - name: us-east-a2
-                  endpoint: {ipv4: [198.51.100.22], hostname: us-east-a2.example.net}
-                  access: {kubeconfig: kubeconfig.yaml, context: us-east-a2}
+                - name: east-2
+                  endpoint: {ipv4: [198.51.100.22], hostname: east-2.example.net}
+                  access: {kubeconfig: kubeconfig.yaml, context: east-2}
                   fence: policy
                   probe: {kind: https, path: /healthz, bodyContains: ok}
     - name: own-machines
@@ -59,9 +59,9 @@ spec:
           datacenters:
             - name: ap-south-a
               clusters:
-                - name: ap-south-a1
-                  endpoint: {ipv4: [203.0.113.31], hostname: ap-south-a1.example.net}
-                  access: {kubeconfig: kubeconfig.yaml, context: ap-south-a1}
+                - name: central
+                  endpoint: {ipv4: [203.0.113.31], hostname: central.example.net}
+                  access: {kubeconfig: kubeconfig.yaml, context: central}
                   fence: best-effort               # no admission policy here: a frozen controller that wakes up is stopped by resourceVersion only
                   probe: {kind: https, path: /healthz, bodyContains: ok}
   # Five vantages: one in each region and two elsewhere, at different providers. An outage needs three of the five, also when

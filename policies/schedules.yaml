@@ -19,7 +19,7 @@ spec:
   cron: "0 10 1 * *"
   timezone: UTC
   job: drain
-  domain: cluster/eu-west-b1
+  domain: cluster/west-2
   reason: monthly maintenance
   suspended: true          # delete this line to run it
 ---

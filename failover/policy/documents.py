@@ -198,7 +198,7 @@ class OverrideDocument(Document):
     """Other values for one object of `manifests` in some clusters. Where several set one field, the last one counts."""
 
     where: OneLine = Field(
-        description="Cluster or domain whose clusters get the values, such as `provider/central`."
+        description="Cluster or domain whose clusters get the values, such as `provider/aws`."
     )
     object: OneLine = Field(
         description="The object, as `Kind/namespace/name`, or `Kind/name` if it has no namespace."

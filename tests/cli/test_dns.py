@@ -80,7 +80,7 @@ class TwoProviders:
 
     def publish(self, fake: Any, address: str = "198.51.100.11") -> None:
         for name, kind, ttl in self.names:
-            fake.set_records(name, kind, ttl, address if kind == "A" else "eu-west-a1.example.net.")
+            fake.set_records(name, kind, ttl, address if kind == "A" else "west.example.net.")
 
     async def journal(self, lags: dict[str, float | None] | None = None) -> tuple[str, str]:
         """A run that made a name what it is now, as the journal has it; the name and its type."""

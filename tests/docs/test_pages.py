@@ -420,7 +420,7 @@ def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Re
     fleet = lab.policies / "fleet.yaml"
     original = fleet.read_text()
     names = {
-        "eu-west-a1": "west-1 --every 0.2",
+        "west": "west-1 --every 0.2",
         "failover.example.net:7443": f"127.0.0.1:{lab.lab.listen_port}",
         "heartbeat.token": "elsewhere.token",
         "ca.pem": str(lab.folder / "ca.pem"),

@@ -33,11 +33,10 @@ RUN_ELSEWHERE = {
     ),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
         "failover install --renew",
-        "failover install east west central --image registry.example/failover:0.2",
+        "failover install east west central --image registry.example/failover:0.3.0",
         "failover init east west --fleet prod --example web",
         "failover join east west --endpoint service/ingress-nginx/ingress-nginx-controller",
         "failover join central --witness",
-        "failover install east west central --image registry.example/failover:0.2",
         "failover join east west central --endpoint service/ingress-nginx/ingress-nginx-controller",
     ),
     "It needs an installation. tests/install or tests/e2e types it.": (
@@ -60,10 +59,7 @@ RUN_ELSEWHERE = {
         "kubectl --kubeconfig east.yaml config unset users",
         "kubectl --kubeconfig east.yaml config set users.failover.tokenFile east.token",
         "kubectl --kubeconfig east.yaml config set-context --current --user failover",
-        (
-            "kubectl --context east --namespace failover create token failover --duration 720h > "
-            "east.token"
-        ),
+        ("kubectl --context east --namespace failover create token failover --duration 720h > east.token"),
         (
             "kubectl --kubeconfig east.yaml --namespace failover create token failover --duration 720h > "
             "east.new && mv east.new east.token"
@@ -85,7 +81,7 @@ RUN_ELSEWHERE = {
 }
 RUN_IN_ANOTHER_FORM = {
     "It takes minutes. The rig of tests/e2e and tests/install runs the same script.": (
-        "make image IMAGE=registry.example/failover:0.2",
+        "make image IMAGE=registry.example/failover:0.3.0",
     ),
     "It starts a lab. tests/lab/test_faults.py runs it with --no-controller.": ("failover lab up",),
     "It starts a lab. tests/lab/test_scenarios.py runs every scenario with -o json.": (

@@ -58,7 +58,7 @@ def test_a_drain_and_its_failback(fleet: Fleet) -> None:
         published, replicas = fleet.published(), fleet.replicas()
         fleet.fail_back("west")
     assert west.ingress_address() not in drained.served_by
-    assert (published, replicas) == (["central", "east"], {"east": (3, 3), "west": (0, 0), "central": (3, 3)})
+    assert (published, replicas) == (["east", "central"], {"east": (3, 3), "west": (0, 0), "central": (3, 3)})
 
 
 def test_a_drill(fleet: Fleet) -> None:

@@ -16,7 +16,7 @@ from tests.install.installation import PATIENTLY, WEB, Installation, empty_clust
 NODE_LABELS = {
     "east": "eks.amazonaws.com/nodegroup=main",
     "west": "cloud.google.com/gke-nodepool=main",
-    "third": "kubernetes.azure.com/cluster=main",
+    "central": "kubernetes.azure.com/cluster=main",
 }
 GP2 = """
 apiVersion: storage.k8s.io/v1
@@ -63,14 +63,14 @@ def test_a_witness_makes_three_of_two_sites(fleet: Installation) -> None:
     fleet.type("failover init east west --fleet prod --example web")
     fleet.type(f"failover join east west --endpoint {INGRESS_SERVICE}")
     assert "join CONTEXT --witness" in fleet.type("failover install east west", exits.USAGE)
-    fleet.type("failover join third --witness")
+    fleet.type("failover join central --witness")
     write_policies(fleet)
-    images = f"--image {IMAGE} --image third={NEXT_IMAGE}"
-    line = f"failover install east west third {images} {policies.REFERENCE_OPTIONS} --yes {PATIENTLY}"
+    images = f"--image {IMAGE} --image central={NEXT_IMAGE}"
+    line = f"failover install east west central {images} {policies.REFERENCE_OPTIONS} --yes {PATIENTLY}"
     assert "Install a provisioner of volumes there (docs/guides/eks.md)" in fleet.type(line, exits.ERROR)
     fleet.regions["east"].apply(EBS_DRIVER)
 
-    with preferred_arm_node(fleet.regions["third"]) as refused:
+    with preferred_arm_node(fleet.regions["central"]) as refused:
         shown = fleet.type(line)
     assert [name.rpartition("-")[0] for name in refused] == ["failover-check"], "one trial went to arm64"
     assert re.search("east is EKS, .*aws-load-balancer-type: nlb.* a new StorageClass failover", shown)
@@ -92,7 +92,7 @@ def test_later_commands_keep_services_and_images(fleet: Installation) -> None:
     fleet.type("failover install --values same.yaml --yes")
     assert fleet.pods() == before
     assert "cloud.google.com/l4-rbs" in fleet.get("west", "service/failover")["metadata"]["annotations"]
-    assert "add `--image third=IMAGE`" in fleet.type("failover install --image other --yes", exits.USAGE)
+    assert "add `--image central=IMAGE`" in fleet.type("failover install --image other --yes", exits.USAGE)
 
 
 def test_the_standby_takes_over_from_no_replica(fleet: Installation) -> None:
@@ -106,7 +106,7 @@ def test_the_standby_takes_over_from_no_replica(fleet: Installation) -> None:
     )
     fleet.until("the page", lambda: "incident/east" in fleet.pages())
     assert any(re.search(r"https://[\d.]+:7480/runbooks/", one.text) for one in fleet.rig.notifications())
-    assert fleet.replicas("third") == [0]
+    assert fleet.replicas("central") == [0]
 
 
 def test_the_failback_leaves_the_standby_empty(fleet: Installation) -> None:

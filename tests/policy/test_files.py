@@ -21,7 +21,7 @@ kind: Application
 metadata: {name: fourth}
 spec:
   onShortage: partial
-  workloads: [{namespace: fourth, name: web, placement: [{cluster: eu-west-a1}]}]
+  workloads: [{namespace: fourth, name: web, placement: [{cluster: west}]}]
 """
 
 
@@ -170,7 +170,7 @@ def test_kubeconfigs_and_keys_that_are_missing_are_told(folder: Path) -> None:
     assert (
         "access.kubeconfig: warning: kubeconfig.yaml cannot be read (No such file or directory)" in kubeconfig
     )
-    assert "does not reach the API server of eu-west-a1 and 4 more" in kubeconfig
+    assert "does not reach the API server of west and 4 more" in kubeconfig
     assert "spec.tsigKeyFile: warning: the TSIG key tsig.key cannot be read: No such file" in key
     (folder / "kubeconfig.yaml").write_text(KUBECONFIG)
     (folder / "tsig.key").write_text("")
@@ -186,7 +186,7 @@ SLIPS = [
     ("applications.yaml", "tier: 9", 'tier: "9"', "spec.tier: input should be a valid integer, not '9'; write 9"),
     ("fleet.yaml", 'gdpr: "yes"', "gdpr: true", "labels.gdpr: input should be a valid string, not True; write \"true\""),
     ("fleet.yaml", "ipv4: [198.51.100.11]", "ipv4: 198.51.100.11", "input should be a valid list, not '198.51.100.11'; write [198.51.100.11]"),
-    ("fleet.yaml", "name: us-east-a1", "name: US_East", "name: 'US_East' is no name: lower-case letters, digits, - and . (at most 63)"),
+    ("fleet.yaml", "name: east", "name: US_East", "name: 'US_East' is no name: lower-case letters, digits, - and . (at most 63)"),
 ]  # fmt: skip
 
 

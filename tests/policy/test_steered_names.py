@@ -45,9 +45,9 @@ def test_one_word_steers_the_apex_of_a_zone_without_name_servers(tmp_path: Path)
     [
         ({"steer": "yes"}, "must be true, or map each cluster"),
         ({"steer": {}}, "must be true, or map each cluster"),
-        ({"steer": {"eu-west-a1": 1}}, "write a number in quotes"),
+        ({"steer": {"west": 1}}, "write a number in quotes"),
         ({"steer": {"eu-west-a9": "a"}}, "eu-west-a9"),
-        ({"steer": {"eu-west-a1": "a", "us-east-a1": "a"}}, "each cluster needs one of its own"),
+        ({"steer": {"west": "a", "east": "a"}}, "each cluster needs one of its own"),
         ({"steer": True, "ttl": "30s"}, "does not apply to a steered name"),
         ({"steer": True, "type": "AAAA"}, "does not apply to a steered name"),
         ({"steer": True, "externalDns": "sync"}, "create-only"),

@@ -38,7 +38,7 @@ from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import SLOW_PROBES, policy
 from tests.support.twin_fleet import TwinFleet
 
-NAMES = {"eu-west-a1": "north-1", "us-east-a1": "south-1", "ap-south-a1": "west-1"}
+NAMES = {"west": "north-1", "east": "south-1", "central": "west-1"}
 EVERYWHERE = "[{cluster: north-1}, {cluster: south-1}, {cluster: west-1}]"
 WITH_STANDBY = "[{cluster: north-1}, {cluster: south-1, group: 1}]"
 APPLICATION = """\

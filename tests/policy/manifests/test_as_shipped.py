@@ -221,7 +221,7 @@ ENTRY = "  workloads: [{{kind: {}, namespace: shop, name: db, {}}}]\n"
         (STATEFUL, "  replicas: each\n", False),
         (STATEFUL, ENTRY.format("StatefulSet", "replicas: each"), False),
         (STATEFUL, ENTRY.format("StatefulSet", "writers: many"), False),
-        (STATEFUL, ENTRY.format("StatefulSet", "placement: [{cluster: us-east-a1}]"), False),
+        (STATEFUL, ENTRY.format("StatefulSet", "placement: [{cluster: east}]"), False),
     ],
     ids=range(11),
 )

@@ -30,7 +30,7 @@ def spec(line: str) -> Change:
 
 
 def override(
-    path: str, value: str = "x", *, where: str = "eu-west-a1", what: str = "ReplicaSet/shop/nginx"
+    path: str, value: str = "x", *, where: str = "west", what: str = "ReplicaSet/shop/nginx"
 ) -> Change:
     return spec(f'  overrides: [{{where: {where}, object: {what}, set: {{"{path}": {value}}}}}]\n')
 
@@ -98,7 +98,7 @@ CASES: list[tuple[str, Change, str]] = [
     ("number among texts", one("ConfigMap", rest="data: {port: 8080}\n"), "web/one.yaml:4:14: data.port: is a number, and Kubernetes takes texts here: put it in quotes"),
     ("text for replicas", lambda folder: write(folder, "web/nginx.yaml", NGINX.replace("9\n", "nine\n", 1)), "spec.replicas: must be a whole number from 0"),
     ("override of nothing", override("data.x", what="ConfigMap/shop/page"), "web.yaml:8:43: spec.overrides[0].object: 'ConfigMap/shop/page' is no object of the manifests: did you mean 'ConfigMap/shop/pages'?"),
-    ("override nowhere", override("spec.minReadySeconds", "3", where="us-east-a1"), "us-east-a1 has no cluster of the placement: it changes nothing"),
+    ("override nowhere", override("spec.minReadySeconds", "3", where="east"), "east has no cluster of the placement: it changes nothing"),
     ("override of no container", override("spec.template.spec.containers[ngnix].image"), "meets nothing: there is no 'ngnix'; did you mean 'nginx'?"),
     ("override of replicas", override("spec.replicas", "3"), "replicas are divided by `placement`"),
     ("no path", override("spec..replicas", "3"), "is no path; write it as `spec.template.spec.containers[nginx].image`"),
@@ -195,7 +195,7 @@ def test_what_the_policy_says_of_manifests_is_checked_with_the_policy(tmp_path: 
     write(
         tmp_path,
         "web.yaml",
-        POLICY.replace("  placement: [{domain: region/eu-west, weight: 2}, {cluster: ap-south-a1}]\n", ""),
+        POLICY.replace("  placement: [{domain: region/eu-west, weight: 2}, {cluster: central}]\n", ""),
     )
     assert "spec.placement: is missing: it names the clusters of the manifests" in "".join(refused(tmp_path))
     write(tmp_path, "web.yaml", POLICY.replace("  manifests: web/\n", "  dns: []\n"))
@@ -260,7 +260,7 @@ def test_a_workload_that_another_application_lists_is_not_taken(tmp_path: Path) 
     applications = (tmp_path / "applications.yaml").read_text()
     listed = "---\n" + POLICY.replace("name: web", "name: old").replace(
         "manifests: web/",
-        "workloads: [{kind: ReplicaSet, namespace: shop, name: nginx, placement: [{cluster: us-east-a1}]}]",
+        "workloads: [{kind: ReplicaSet, namespace: shop, name: nginx, placement: [{cluster: east}]}]",
     ).replace("  placement: [{domain", "  # [{domain")
     (tmp_path / "applications.yaml").write_text(f"{applications}\n{listed}")
     assert "ReplicaSet/shop/nginx belongs to the application old, which lists it" in "".join(told(tmp_path))

@@ -53,12 +53,12 @@ def test_a_changed_secret_changes_the_pods_that_use_it(tmp_path: Path) -> None:
 
 
 def test_an_override_of_a_config_map_concerns_the_pods_of_its_clusters(tmp_path: Path) -> None:
-    override = "  overrides: [{where: cluster/ap-south-a1, object: ConfigMap/shop/pages, set: {data.greeting: namaste}}]\n"
+    override = "  overrides: [{where: cluster/central, object: ConfigMap/shop/pages, set: {data.greeting: namaste}}]\n"
     web_at(tmp_path, nginx=DEPLOYMENT + USES["environment"], pages=CONFIG)
     before = marks(tmp_path)
     web_at(tmp_path, override, nginx=DEPLOYMENT + USES["environment"], pages=CONFIG)
     after = marks(tmp_path)
-    assert {name for name in before if before[name] != after[name]} == {ClusterName("ap-south-a1")}
+    assert {name for name in before if before[name] != after[name]} == {ClusterName("central")}
 
 
 @pytest.mark.parametrize(

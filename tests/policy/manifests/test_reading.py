@@ -12,7 +12,7 @@ from failover.model.policy import WorkloadRef
 from failover.policy import load, not_looked_at
 from tests.policy.manifests.web import CONFIG, NGINX, POLICY, WEB, objects, told, web_at, write
 
-EU_A, EU_B, AP = (ClusterName(name) for name in ("eu-west-a1", "eu-west-b1", "ap-south-a1"))
+EU_A, EU_B, AP = (ClusterName(name) for name in ("west", "west-2", "central"))
 
 
 def test_the_folder_becomes_objects_in_the_order_of_creation_and_workloads_of_the_application(
@@ -44,11 +44,11 @@ def test_the_generation_covers_workloads_and_no_bodies(tmp_path: Path) -> None:
 
 
 def test_an_entry_under_workloads_says_how_a_workload_of_the_manifests_is_placed(tmp_path: Path) -> None:
-    entry = "  workloads: [{kind: ReplicaSet, namespace: shop, name: nginx, placement: [{cluster: us-east-a1}]}]\n"
+    entry = "  workloads: [{kind: ReplicaSet, namespace: shop, name: nginx, placement: [{cluster: east}]}]\n"
     result = load(web_at(tmp_path, entry))
     (workload,) = result.policy.application(WEB).workloads
-    assert [rule.cluster for rule in workload.placement] == ["us-east-a1"]
-    assert ClusterName("us-east-a1") in result.manifests[WEB].clusters
+    assert [rule.cluster for rule in workload.placement] == ["east"]
+    assert ClusterName("east") in result.manifests[WEB].clusters
 
 
 def mounted(folder: Path) -> None:
@@ -140,7 +140,7 @@ def test_overrides_change_the_bodies_of_their_clusters(tmp_path: Path) -> None:
       object: ReplicaSet/shop/nginx
       set: {"spec.template.spec.containers[nginx].image": "mirror/nginx:1.29", "metadata.labels[example.com/place]": here}
     - {where: region/eu-west, object: ConfigMap/shop/pages, set: {data.greeting: null, data.colour: red}}
-    - {where: eu-west-b1, object: ConfigMap/shop/pages, set: {data.colour: blue}}
+    - {where: west-2, object: ConfigMap/shop/pages, set: {data.colour: blue}}
 """
     found = objects(web_at(tmp_path, more))
     nginx, pages = found["ReplicaSet/shop/nginx"], found["ConfigMap/shop/pages"]

@@ -17,7 +17,7 @@ metadata: {name: web}
 spec:
   onShortage: partial
   manifests: web/
-  placement: [{domain: region/eu-west, weight: 2}, {cluster: ap-south-a1}]
+  placement: [{domain: region/eu-west, weight: 2}, {cluster: central}]
 """
 NGINX = """\
 apiVersion: apps/v1
