@@ -1,5 +1,5 @@
-"""Commands, and one place for rendering. Commands parse, call and render; they decide nothing.
+"""The command line: arguments, confirmations, exit codes and tables.
 
-Here are arguments, confirmation, exit codes and tables. Decisions belong in the packages below, so that a command and
-the controller always decide alike. Nothing that `status` imports may import an SDK, pydantic or aiohttp.
+Decisions belong in the lower packages, so that a command and the controller always decide alike. Modules that `status` imports
+must not import an SDK, pydantic or aiohttp.
 """

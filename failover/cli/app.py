@@ -15,7 +15,8 @@ LOOK, MOVE, RULE, SETUP = "Look", "Move", "Hold back and release", "Set up and r
 
 app = typer.Typer(
     help=HELP,
-    epilog="With a client file in $FAILOVER_CONFIG or ~/.config/failover/config.yaml, commands go to its controllers. `--context NAME` chooses one of its contexts.",
+    epilog="If $FAILOVER_CONFIG or ~/.config/failover/config.yaml holds a client file, commands are sent to the "
+    "controllers listed there. `--context NAME` chooses a context from that file.",
     no_args_is_help=True,
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": HELP_OPTIONS},
@@ -85,7 +86,7 @@ Reason = Annotated[
     str,
     typer.Option(
         "--reason",
-        help="Why you do this, in at most 1,000 characters; the journal keeps it.",
+        help="Reason to record in the journal, in at most 1,000 characters.",
         callback=_short_reason,
     ),
 ]
@@ -103,7 +104,10 @@ WithData = Annotated[
     ),
 ]
 TakeOver = Annotated[
-    bool, typer.Option("--take-over", help="Act although a controller that does not answer holds the lease.")
+    bool,
+    typer.Option(
+        "--take-over", help="Take over the lease from a controller that holds it but does not answer."
+    ),
 ]
 WaitOption = Annotated[
     bool, typer.Option("--wait/--no-wait", help="Wait for the run to end, and show its progress.")

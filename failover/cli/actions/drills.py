@@ -38,7 +38,7 @@ def find_report(place: Place, asked: str) -> DrillReport:
     entries = drill_entries(place)
     begun = [one.entry for one in entries if isinstance(one.entry, DrillBegan)]
     if not begun:
-        raise Stop(exit_codes.USAGE, "no drill was played yet: `failover drill run` plays one")
+        raise Stop(exit_codes.USAGE, "no drill has run yet: start one with `failover drill run`")
     ids = (
         {one.drill.name: one.id for one in begun} | {one.id: one.id for one in begun} | {"last": begun[-1].id}
     )

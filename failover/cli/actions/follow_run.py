@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 
 POLL_EVERY_S = 0.1
 QUIET_S = 10.0
-"""Seconds without news after which the follower says again what the run waits for."""
+"""Seconds without output after which the follower repeats what the run is waiting for."""
 HALTED_S = 2.0
-"""Seconds after which a halt counts as an end: automation resumes short ones by itself."""
+"""Seconds after which the follower leaves a halted run. Automation resumes shorter halts by itself."""
 DEAD_S = 5.0
 """Seconds that a standby controller, or a restart, may take to continue a run."""
 REMOTE_DEAD_S, REMOTE_EVERY_S = 40.0, 0.3
@@ -97,7 +97,7 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
         except Stop as stop:
             raise Stop(
                 exit_codes.PARTIAL,
-                f"run {run} was started, and cannot be followed: {stop.sentence.removeprefix(UNCHANGED)}",
+                f"run {run} was started, but its progress cannot be shown: {stop.sentence.removeprefix(UNCHANGED)}",
             ) from None
         except KeyboardInterrupt:
             print_message(
@@ -137,7 +137,8 @@ def how_to_go_on(run: str, why: str) -> str:
 def stands_still(run: str) -> str:
     """The commands for a run that has no controller."""
     return (
-        f"run {run} has stopped half-way; changes that were made stay. A new controller continues it. Without one:\n"
+        f"run {run} has stopped half-way; changes that were made stay. The next controller that "
+        "starts will continue the run. Without a controller:\n"
         f"  continue it: `failover resume-run {run}`\n"
         f"  stop it for good: `failover abort {run}`"
     )
@@ -146,12 +147,12 @@ def stands_still(run: str) -> str:
 def _no_controller(run: str, leader: dict[str, Any] | None) -> str:
     if leader is None:
         return f"no controller is active: {stands_still(run)}"
-    word = "is dead" if leader["gone"] else "does not renew its lease"
+    word = "is dead" if leader["gone"] else "has stopped renewing its lease"
     return f"controller {leader['holder']} (process {leader['process']}) {word}: {stands_still(run)}"
 
 
 def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
-    """The outcome of a run by its journal entries, as plain data."""
+    """Compute a run's outcome from its journal entries, as plain data."""
     from failover.controller.status.run_rows import outcome_row
     from failover.execution.runs.fold import fold
     from failover.execution.runs.outcome import outcome_of

@@ -62,7 +62,7 @@ def _promises(place: Place, run: str) -> "tuple[Promise, ...]":
 
 
 def show_history(place: Place, limit: int, output: render.Format) -> None:
-    """Runs, newest last."""
+    """Print the latest runs, newest last."""
     from failover.controller.status.run_rows import run_row
     from failover.execution.runs.fold import fold
 
@@ -83,7 +83,7 @@ def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
 
     runs = fold(entries)
     if not runs:
-        raise Stop(exit_codes.USAGE, "no run was ever opened")
+        raise Stop(exit_codes.USAGE, "the journal has no runs yet")
     if name == "last":
         moving = [run for run in runs.values() if run.plan.run_kind is not RunKind.PREPARATION]
         return _before_a_drills_return(moving) if moving else list(runs.values())[-1]
@@ -116,11 +116,11 @@ def show_report(place: Place, name: str, output: render.Format) -> None:
     if not render.data(made | {"promises": to_plain(promises)}, output):
         write_report(made, promises)
         if not run.state.final:
-            render.line(f"\nits plan: `failover plan --run {run.id}`")
+            render.line(f"\nto see the run's plan: `failover plan --run {run.id}`")
 
 
 def write_report_page(place: Place, name: str) -> None:
-    """One run's page as one HTML file: to stdout, or from a terminal into `RUN.html`."""
+    """Write a run's report as one HTML page: to stdout, or to `RUN.html` if stdout is a terminal."""
     from failover.dashboard.pages import offline_report
     from failover.dashboard.run_view import run_view
 
@@ -167,33 +167,36 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
     if gone := [sequence for sequence in wanted if sequence <= chain.deleted and chain.deleted]:
         raise Stop(
             exit_codes.ERROR,
-            f"the anchor at entry {gone[0]} cannot be checked: the retention has deleted that entry",
+            f"the anchor at entry {gone[0]} cannot be checked: journal retention has deleted that entry",
         )
     if (fault := verify_anchors(anchored, noted)) is not None:
         raise Stop(exit_codes.ERROR, fault.sentence)
     head, digest = chain.head, chain.hash
     render.line(
-        f"{head - chain.deleted} entries, the chain holds"
-        + (f" and {len(noted)} anchors stand" if noted else "")
+        f"{head - chain.deleted} entries, the hash chain is intact"
+        + (f" and {len(noted)} anchors match" if noted else "")
     )
     if chain.deleted:
-        render.line(f"the retention has deleted the {chain.deleted} entries before them, as the journal says")
+        render.line(f"the journal records that retention has deleted the {chain.deleted} earlier entries")
     if head:
         render.line(f"head {head}:{digest}")
         render.print_message(
-            "note the head elsewhere: `--anchor` proves later that nothing was cut off or written anew"
+            "save the head value elsewhere: pass it to `--anchor` later to prove "
+            "that the journal was not truncated or rewritten"
         )
 
 
 def _anchor(text: str) -> tuple[int, str]:
     sequence, _, digest = text.partition(":")
     if not sequence.isdigit() or not re.fullmatch("[0-9a-f]{64}", digest):
-        raise Stop(exit_codes.USAGE, f"--anchor {text!r}: SEQUENCE:HASH, as `audit verify` prints it")
+        raise Stop(
+            exit_codes.USAGE, f"--anchor {text!r}: expected SEQUENCE:HASH, as `audit verify` prints it"
+        )
     return int(sequence), digest
 
 
 def show_audit(place: Place, run: str | None, limit: int, output: render.Format) -> None:
-    """Entries, newest last."""
+    """Print the latest journal entries, newest last."""
     from failover.cli.views.journal_text import JournalFormatter
 
     with place.reader() as reader:

@@ -68,7 +68,9 @@ def journal_state(reader: "StoreReader") -> "JournalState":
     state = _checkpoint(reader) or JournalState()
     for page in pages_after(reader, state.head):
         if page[0].sequence > state.head + 1:
-            raise NoStore("the journal's first entries are deleted, and its checkpoint cannot be read")
+            raise NoStore(
+                "the journal's oldest entries were deleted, and the checkpoint that replaces them cannot be read"
+            )
         state.apply(page)
         for run in [one for one in state.runs.values() if one.state.final][:-RUNS_KEPT]:
             if not any(isinstance(step, ChangeRecordsStep) for step in run.plan.steps):

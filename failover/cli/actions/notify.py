@@ -14,7 +14,7 @@ from failover.store.address import noted_address
 
 
 def try_notifiers(place: Place, name: str, *, hold_s: float, output: render.Format) -> int:
-    """Returns the exit code."""
+    """Send a test alert and print the results. Returns the exit code."""
     request, complete = api.Trial(name=name, hold_s=hold_s), True
     if place.remote is not None:
         results, complete = _from_every_controller(place.remote, request)
@@ -30,7 +30,11 @@ def _from_every_controller(context: ClientContext, request: api.Trial) -> tuple[
     for name, stop in answers.failures.items():
         render.print_message(f"controller {name} was not tested: {stop.sentence}")
     for row in answers.unasked:
-        why = "it is silent" if row["state"] == "silent" else "no address of the client file reaches it"
+        why = (
+            "it has stopped reporting"
+            if row["state"] == "silent"
+            else "it is not reachable at any address in the client file"
+        )
         render.print_message(f"controller {name_of(row)} was not tested: {why}")
     results = [
         {**row, "controller": name} if answers.several else row
@@ -48,10 +52,12 @@ def _from_this_machine(place: Place, request: api.Trial) -> list[Any]:
             place.state, message_of(api.NOTIFY_TEST_HERE if shared else api.NOTIFY_TEST, request)
         )
     except Unreachable:
-        render.print_message("no controller answers: this command sends the test itself")
+        render.print_message("no controller answers: this command sends the test alert itself")
         return _from_here(place, request.name, request.hold_s)
     if shared:
-        render.print_message("only this machine's controller was tested; with a client file, all of them are")
+        render.print_message(
+            "only this machine's controller was tested; use a client file to test all controllers"
+        )
     return list(answer["results"])
 
 

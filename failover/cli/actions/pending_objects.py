@@ -11,7 +11,8 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
     """Show the pending object changes in the latest status."""
     if place.remote is None and not has_store(place.state):
         raise Stop(
-            exit_codes.ERROR, f"there is nothing in {place.state} yet: `failover run` has not run there"
+            exit_codes.ERROR,
+            f"the state directory {place.state} has no store yet: `failover run` has not run there",
         )
     with place.reader() as reader:
         status = reader.document("status") or {}

@@ -16,7 +16,7 @@ from failover.policy import load
 
 
 def suggest(place: Place, application: str, output: render.Format) -> None:
-    """The controller compares the clusters with the policy in force. The patch is for the person's folder, if there is one."""
+    """Ask the controller to compare the clusters with the active policy. The patch is for the user's policy directory, if any."""
     answer = command(place, api.POLICY_SUGGEST, api.OfApplication(application=application), read_only=True)
     found = suggestions(answer, _files(place) if answer["updates"] else {})
     if render.data(found, output):
@@ -43,6 +43,9 @@ def _next_steps(place: Place, found: Mapping[str, Any]) -> Iterator[str]:
         folder = place.policies if place.has_folder else "DIRECTORY"
         yield f"Nothing was changed. Edit these lines, or pipe this output into `patch -p0 -d {folder}`."
     if changes & {UpdateKind.ADD, UpdateKind.RENAME}:
-        yield "A new name needs the permission to scale it: after the edit, run `failover join` again for its clusters."
+        yield (
+            "The controller needs permission to scale each new or renamed workload: after the "
+            "edit, run `failover join` again for the workload's clusters."
+        )
     if place.is_pushed and changes - {UpdateKind.DEPLOY}:
-        yield "`failover policy push` puts the edited files in force."
+        yield "Run `failover policy push` to activate the edited files."

@@ -12,10 +12,10 @@ from failover.policy import load_directory
 
 
 def probe_all(place: Place, output: render.Format) -> int:
-    """Returns the exit code: 3 where something does not answer."""
+    """Run the probes and print the results. Returns exit code 3 if a target does not answer."""
     if place.remote is not None and not place.named:
         found = command(place, api.PROBE, api.Nothing())
-        render.print_message("the controller has probed, from its own machine")
+        render.print_message("the probes were sent from the controller's machine")
     else:
         from failover.controller.diagnostics.probe_round import probe_round
 

@@ -21,7 +21,10 @@ def is_cloned_by_hand(place: Place, name: str, cluster: str) -> bool:
 
 
 def watch_member(place: Place, name: str, cluster: str) -> int:
-    """Prints each change until the member follows the writer. `cluster`: "" for the one old writer. Returns the exit code."""
+    """Print each change until the database member replicates from the writer. Returns the exit code.
+
+    `cluster`: "" selects the only old writer.
+    """
     cluster, told = _old_writer(database_named(read_status(place), name), cluster), ""
     try:
         while True:
@@ -33,12 +36,12 @@ def watch_member(place: Place, name: str, cluster: str) -> int:
                 database = database_named(status, name)
                 member = _member(database, cluster)
                 if is_current(status) and member["follows"] and not member["deposed"]:
-                    render.line(f"{cluster} follows the writer of {name} at {database['writer']}")
+                    render.line(f"{cluster} replicates from the writer of {name} at {database['writer']}")
                     return exit_codes.DONE
                 seen = ": ".join(
                     filter(None, (f"{cluster} is {role_text(database, member)}", member["detail"]))
                 )
-                text = seen if is_current(status) else "no controller is acting"
+                text = seen if is_current(status) else "no controller is the leader"
             if text != told:
                 render.print_message(f"{time.strftime('%H:%M:%S', time.gmtime())}  {(told := text)}")
             time.sleep(EVERY_S)
@@ -52,10 +55,10 @@ def _old_writer(database: DatabaseRow, cluster: str) -> str:
     if not cluster and len(deposed) != 1:
         raise Stop(
             exit_codes.USAGE,
-            f"{database['name']} has {len(deposed)} old writers: name the member by --member",
+            f"{database['name']} has {len(deposed)} old writers: choose a database member with --member",
         )
     if cluster == database["writer"]:
-        raise Stop(exit_codes.USAGE, f"{cluster} is the writer of {database['name']}, so it follows nobody")
+        raise Stop(exit_codes.USAGE, f"{cluster} is the writer of {database['name']}, not a standby database")
     return cluster or deposed[0]
 
 
@@ -63,6 +66,7 @@ def _member(database: DatabaseRow, cluster: str) -> MemberRow:
     members = {one["cluster"]: one for one in database["members"]}
     if cluster not in members:
         raise Stop(
-            exit_codes.USAGE, f"{database['name']} has no member at {cluster!r}; it has {', '.join(members)}"
+            exit_codes.USAGE,
+            f"database {database['name']} has no member at {cluster!r}; its members are {', '.join(members)}",
         )
     return members[cluster]

@@ -25,8 +25,9 @@ def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -
     restates = switch and vendor_of(entry).restates
     if restates:
         render.print_message(
-            f"{zone}: the selftest writes {vendor_of(entry).touched} again. That would undo a change by hand in the same "
-            f"moment{', and a safety rule may refuse other changes for its wait period' * (entry.provider == 'arc')}."
+            f"{zone}: the selftest writes {vendor_of(entry).touched} again. That would undo a manual "
+            "change made at the same "
+            f"moment{', and an ARC safety rule may refuse other changes during its wait period' * (entry.provider == 'arc')}."
         )
     elif not switch:
         render.print_message(
@@ -44,7 +45,7 @@ def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -
             found = ask_zone(place, api.ZONE_SELFTEST, api.OfZone(zone=zone), here)
     except KeyboardInterrupt:
         goes_on = (
-            "a selftest that has begun goes on in the controller, and removes its records"
+            "if the selftest has already started, the controller will finish it and remove the test records"
             if place.remote and not switch
             else ""
         )

@@ -35,7 +35,7 @@ def check_together(**asked: Any) -> None:
     played = next((name for name in OPTIONS_TOGETHER if name in given), "seeds")
     strange = [f"--{name}" for name in given if name not in {played, *OPTIONS_TOGETHER[played]}]
     if strange:
-        raise Stop(exit_codes.USAGE, f"{', '.join(strange)} would mean nothing with --{played}; leave it out")
+        raise Stop(exit_codes.USAGE, f"{', '.join(strange)} cannot be used with --{played}")
 
 
 def simulate(
@@ -64,7 +64,7 @@ def simulate(
         if name not in FAULTS:
             raise Stop(exit_codes.USAGE, _no_fault(name, FAULTS))
     if (shrink or save) and hours:
-        raise Stop(exit_codes.USAGE, "--shrink and --save are for short stories; leave --hours away")
+        raise Stop(exit_codes.USAGE, "--shrink and --save work only for short simulations; omit --hours")
     if seed is not None:
         return _play_seed(seed, faults, log=log, shrink=shrink, save=save, hours=hours, output=output)
     wanted, known, told = _range(seeds), _read_unfixed(unfixed), 0
@@ -116,7 +116,10 @@ def _no_fault(name: str, faults: Iterable[str]) -> str:
     from failover.lab.simulation.faults.scripted import SCRIPTED
 
     if name in SCRIPTED:
-        return f"{name} belongs to scenarios, which say when it comes: no seed draws it (see --scenario)"
+        return (
+            f"fault {name} can be used only in a scenario, which sets its timing: "
+            "random seeds never include it (see --scenario)"
+        )
     return f"{no_such('fault', name, faults)}; `failover simulate --list-faults` shows all"
 
 
@@ -126,7 +129,9 @@ def _range(text: str) -> range:
         raise Stop(exit_codes.USAGE, f"--seeds takes A..B, not {text!r}")
     found = range(int(first), int(last) + 1) if dots else range(1, int(first) + 1)
     if not 0 < len(found) <= SEEDS_MAX:
-        raise Stop(exit_codes.USAGE, f"--seeds {text}: between 1 and {SEEDS_MAX} seeds")
+        raise Stop(
+            exit_codes.USAGE, f"--seeds {text}: the range must contain between 1 and {SEEDS_MAX} seeds"
+        )
     return found
 
 
@@ -153,14 +158,14 @@ def _play_seed(
 
 
 def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about: str = "") -> "Result":
-    """Returns the result of the fewest faults that keep the worst finding, if `shrink` asks for that."""
+    """With `shrink`, replay with the fewest faults that reproduce the worst finding. With `save`, save the seed to a file."""
     from failover.lab.simulation.fleet import SHAPES
     from failover.lab.simulation.player import play
     from failover.lab.simulation.saved_seed import story_of
     from failover.lab.simulation.sweep import shrink as fewest
 
     if shrink and not result.violations:
-        render.print_message(f"seed {result.seed} holds: there is nothing to shrink")
+        render.print_message(f"seed {result.seed} passed: there is nothing to shrink")
     elif shrink:
         shape = SHAPES[result.shape]
         schedule = fewest(result.seed, result.schedule, result.violations[0], shape)
@@ -195,7 +200,7 @@ def _save(path: Path, story: "Story") -> None:
 
 
 def _write_digests(path: Path, digests: list[str]) -> None:
-    """One line a seed: its number and the digest of its log."""
+    """Write one line per seed: its number and the digest of its log."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text("".join(f"{line}\n" for line in digests))
@@ -204,7 +209,7 @@ def _write_digests(path: Path, digests: list[str]) -> None:
 
 
 def scenario(name: str, *, log: bool, output: render.Format) -> int:
-    """Play it; returns 1 where an expectation does not hold or an oracle found a violation."""
+    """Run a scenario. Returns 1 if an expectation fails or an oracle finds a violation."""
     from failover.lab.simulation.scenario_file import load_script
     from failover.lab.simulation.scenario_player import stage
 
@@ -213,7 +218,7 @@ def scenario(name: str, *, log: bool, output: render.Format) -> int:
 
 
 def list_scenarios(output: render.Format) -> None:
-    """Every scenario, with the first sentence of its story."""
+    """List every scenario with the start of its description."""
     from failover.lab.simulation.scenario_file import known_scripts
 
     rows = [[name, _first_words(script.story)] for name, script in known_scripts().items()]

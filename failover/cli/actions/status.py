@@ -76,7 +76,7 @@ def _redraw(place: Place, output: render.Format) -> None:
 
 
 def _text(place: Place, found: Status, output: render.Format) -> str:
-    """What is shown of a status on the present screen."""
+    """Render the status for the current screen size."""
     from failover.cli.views.status_tables import show
 
     with of_this_version(), redirect_stdout(render.TextPage(render.screen())) as page:
@@ -85,7 +85,7 @@ def _text(place: Place, found: Status, output: render.Format) -> str:
 
 
 def _user_at(place: Place) -> User | None:
-    """The user as whom the controllers know us. On a controller's machine no role applies."""
+    """Return the authenticated user, or None on a controller's machine, where no role applies."""
     if place.remote is None:
         return None
     from failover.cli.client.remote import remote_of
@@ -119,7 +119,7 @@ def read_status(place: Place) -> Status:
 
 
 def healthy(status: Status) -> bool:
-    """The answer of `--exit-code`."""
+    """Whether `--exit-code` reports the fleet as healthy."""
     return is_healthy(conditions_of(status, clock.now()))
 
 

@@ -67,7 +67,7 @@ def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
     from failover.controller.diagnostics.live_check import check_live, check_members
 
     if place.remote is not None:
-        render.print_message("each controller checks clusters and zones for the policy in force")
+        render.print_message("each controller checks clusters and zones against the active policy")
         return live_problems(place.remote)
     result = policy_of(place) if place.is_pushed else result
     seen = _running_status(place, result.policy)
@@ -91,7 +91,7 @@ def _manifests(result: "LoadResult") -> list[dict[str, Any]]:
 
 
 def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces: bool = False) -> None:
-    """The manifest on stdout. Namespaces that some clusters lack are named on stderr."""
+    """Print the RBAC manifest on stdout. List the namespaces that only some clusters need on stderr."""
     from failover.kube.permissions.rbac import manifest, namespaces_elsewhere
     from failover.model.ids import ClusterName
 
@@ -107,7 +107,7 @@ def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces
     )
     for application, problems in result.manifest_problems.items():
         render.print_message(
-            f"nothing here is for the manifests of {application}, which are broken: {problems[0]}"
+            f"the output has no permissions for the manifests of {application}, which are broken: {problems[0]}"
         )
     for name, clusters in ({} if only else namespaces_elsewhere(policy)).items():
         render.print_message(

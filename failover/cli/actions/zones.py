@@ -41,11 +41,13 @@ def _decided(place: Place) -> Decided:
         with place.reader() as reader:
             return Decided(runs=tuple(journal_state(reader).runs.values()))
     except NoStore as error:
-        return Decided(unknown=f"what runs decided is not known, only what the primary holds: {error}")
+        return Decided(
+            unknown=f"cannot read the runs' DNS changes from the journal, so only the primary's current records are known: {error}"
+        )
 
 
 def show_status(place: Place, zones: Sequence[str], output: render.Format) -> int:
-    """One row a zone, then every problem. Exit 3 where something is wrong."""
+    """Print one row per zone, then every problem. Returns exit code 3 if there is a problem."""
     return write_zones(_rows(place, api.ZONE_STATUS, zones), output)
 
 
@@ -79,7 +81,7 @@ def _bare_name(name: str) -> str:
 
 
 def _refuse_unknown(place: Place, name: str, journaled: set[str]) -> None:
-    """Raise UsageError if neither the policies nor the journal have this zone or name. One in the policies has no changes yet."""
+    """Raise UsageError if neither the policy nor the journal has this zone or DNS name."""
     zones: set[str] = set()
     names: set[str] = set()
     with suppress(PolicyError):  # the journal outlives its policies
@@ -89,7 +91,7 @@ def _refuse_unknown(place: Place, name: str, journaled: set[str]) -> None:
     if _bare_name(name) not in zones | names | journaled:
         listed = ", ".join(sorted(zones | {item for item in journaled if "." not in item})) or "none"
         raise UsageError(
-            f"there is no zone or name {name!r}, in the policies or in the journal; zones are {listed}"
+            f"there is no zone or DNS name {name!r} in the policies or in the journal; zones are {listed}"
         )
 
 

@@ -46,7 +46,7 @@ def address_problem(url: str) -> str:
         parts = urlsplit(url)
         _ = parts.port, (parts.hostname or "").encode("idna")
     except ValueError:
-        return f"{url!r} is no URL"
+        return f"{url!r} is not a valid URL"
     plain = (
         parts.scheme == "https"
         and parts.hostname
@@ -54,7 +54,7 @@ def address_problem(url: str) -> str:
         and url.isprintable()
         and " " not in url
     )
-    return "" if plain else f"{url!r} is no controller's address: write https://HOST:PORT"
+    return "" if plain else f"{url!r} is not a valid controller address: write https://HOST:PORT"
 
 
 def read_context(files: Sequence[Path], name: str) -> ClientContext:
@@ -70,7 +70,7 @@ def read_context(files: Sequence[Path], name: str) -> ClientContext:
     if not name and len(found) != 1:
         raise Stop(
             exit_codes.USAGE,
-            f"{files[0]} has no `currentContext`: choose by --context among {', '.join(found) or 'none'}",
+            f"{files[0]} has no `currentContext`: choose a context with --context (available: {', '.join(found) or 'none'})",
         )
     if (name := name or next(iter(found))) not in found:
         raise Stop(exit_codes.USAGE, no_such("context", name, list(found)))
@@ -105,7 +105,7 @@ def _mistake(file: Path, text: str, error: Exception) -> str:
     if isinstance(error, yaml.scanner.ScannerError | yaml.parser.ParserError):
         at, sentence = explained(source, 0, error, quoting=False)
     elif isinstance(error, yaml.MarkedYAMLError):
-        at, sentence = stopped_at(error), "is not YAML: a text that begins with *, &, !, [ or { needs quotes"
+        at, sentence = stopped_at(error), "is not YAML: a value that begins with *, &, !, [ or { needs quotes"
     elif isinstance(error, yaml.reader.ReaderError):
         at, sentence = error.position, f"holds the control character U+{error.character:04X}"
     else:
@@ -126,14 +126,16 @@ def read_client_file(file: Path) -> dict[str, Any]:
         or not all(isinstance(one, dict) for one in contexts)
         or "clusters" in data
     ):
-        raise LocalFault(f"{file} is no client file of failover: `failover user add` writes one")
+        raise LocalFault(f"{file} is not a failover client file: create one with `failover user add`")
     return {**data, "contexts": contexts}
 
 
 def _context(file: Path, entry: dict[str, Any]) -> ClientContext:
     place, urls = f"{file}: context {entry.get('name', '')}", entry.get("controllers")
     if unknown := [str(key)[:20] for key in entry if key not in FIELDS]:
-        raise LocalFault(f"{place} has no field {unknown[0]!r}; there are {', '.join(FIELDS)}")
+        raise LocalFault(
+            f"{place} has the unknown field {unknown[0]!r}; valid fields are {', '.join(FIELDS)}"
+        )
     if not isinstance(urls, list) or not urls:
         raise LocalFault(f"{place} needs `controllers`, a list of addresses")
     if problem := next(filter(None, (address_problem(str(url)) for url in urls)), ""):
@@ -149,7 +151,9 @@ def _context(file: Path, entry: dict[str, Any]) -> ClientContext:
         else str(entry.get("token") or "")
     ).strip()
     if not is_token(token):
-        raise LocalFault(f"{place} needs `token` or `tokenFile`, with one word of ASCII")
+        raise LocalFault(
+            f"{place} needs `token` or `tokenFile`; the token must be printable ASCII without spaces"
+        )
     try:
         ca = (
             _text_of(beside["caFile"].read_bytes(), beside["caFile"])

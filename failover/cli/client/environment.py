@@ -40,7 +40,7 @@ def _problems(given: Mapping[str, str], urls: tuple[str, ...]) -> Iterator[str]:
     if given.get(CONTROLLERS) and (not urls or any(map(address_problem, urls))):
         yield f"${CONTROLLERS} must list addresses as https://HOST:PORT, separated by commas or spaces"
     if given.get(TOKEN) and not is_token(given[TOKEN]):
-        yield f"${TOKEN} must be one word of ASCII"
+        yield f"${TOKEN} must be printable ASCII without spaces"
 
 
 def _certificates(given: Mapping[str, str]) -> str:
@@ -49,13 +49,14 @@ def _certificates(given: Mapping[str, str]) -> str:
     try:
         text = Path(given[CA_FILE]).read_text(encoding="utf-8-sig", errors="replace")
     except OSError as error:
-        raise _unusable(f"the file of ${CA_FILE} cannot be read: {error.strerror}") from None
+        raise _unusable(f"the file named by ${CA_FILE} cannot be read: {error.strerror}") from None
     if not text:
-        raise _unusable(f"the file of ${CA_FILE} is empty")
+        raise _unusable(f"the file named by ${CA_FILE} is empty")
     return text
 
 
 def _unusable(why: str) -> Stop:
     return Stop(
-        exit_codes.USAGE, f"the environment names no usable controllers: {why}. See docs/guides/remote.md"
+        exit_codes.USAGE,
+        f"invalid controller settings in the environment variables: {why}. See docs/guides/remote.md",
     )

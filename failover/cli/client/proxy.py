@@ -76,7 +76,7 @@ class _Tunnel(http.client.HTTPSConnection):
             plain = socket.create_connection(address, self.timeout)
         except OSError as error:
             why = (error.strerror or "no answer in time").lower()
-            raise ProxyFailure(f"{name} of HTTPS_PROXY cannot be reached: {why}") from None
+            raise ProxyFailure(f"{name} (set in HTTPS_PROXY) cannot be reached: {why}") from None
         with plain:  # `wrap_socket` detaches the socket, so only a failure closes it
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             try:
@@ -106,5 +106,5 @@ def _refusal(name: str, status: int) -> ProxyFailure:
     if status >= 500 or status in (408, 429):
         return ProxyFailure(f"{name} cannot reach the controller (HTTP {status}). {BYPASS}")
     return ProxyFailure(
-        f"{name} allows no CONNECT to this host and port (HTTP {status}). {BYPASS}", final=True
+        f"{name} does not allow CONNECT to this host and port (HTTP {status}). {BYPASS}", final=True
     )
