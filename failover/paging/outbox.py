@@ -84,7 +84,7 @@ class NotifierTrouble:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outbox:
-    """As it is stored. Threads are in the order in which they began.
+    """The stored delivery state of all alerts. Threads are in the order in which they began.
 
     `finished`: the fingerprints of the latest threads that were dropped, so that an outdated copy does not bring them back.
     """
@@ -110,7 +110,7 @@ class Outbox:
         return next((one for one in self.troubles if one.notifier == notifier), None)
 
     def with_trouble(self, notifier: str, sentence: str, now: datetime) -> "Outbox":
-        """An empty sentence ends the notifier's trouble."""
+        """Return the outbox with the notifier's latest error recorded. An empty `sentence` clears the error."""
         before = self.trouble_of(notifier)
         found = (
             [NotifierTrouble(notifier=notifier, sentence=sentence, since=before.since if before else now)]
@@ -218,9 +218,10 @@ def advance(
 
 
 def waiting(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, MessageEvent]]:
-    """The messages that a notifier may get now.
+    """Yield the messages that can be sent to a notifier now.
 
-    A thread waits for earlier ones of its key, because their resolution would end it. A resolution that was refused gives way.
+    A thread waits for earlier threads with the same key, because their `resolved` message would close it at the receiver. An
+    earlier thread whose message was permanently refused is skipped.
     """
     seen: set[str] = set()
     last = {one.topic.key: one for one in outbox.threads if one.at(notifier) is not None}
@@ -236,7 +237,7 @@ def waiting(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, MessageEven
 def after_attempt(
     outbox: Outbox, sent: Thread, notifier: str, event: MessageEvent, *, refused: str = ""
 ) -> Outbox:
-    """The outbox once a receiver has accepted a message, or `refused` it for good."""
+    """Return the outbox after a receiver has accepted a message, or has permanently `refused` it."""
     thread = outbox.find(sent)
     before = thread.at(notifier) or PageDelivery(notifier=notifier)
     if refused:
@@ -274,9 +275,10 @@ def passed_on(outbox: Outbox, notifier: Notifier, only: Thread | None = None) ->
 
 
 def merged(base: Outbox, ours: Outbox, stored: Outbox, *, keep_open: bool) -> Outbox:
-    """Our changes since `base` on top of the stored outbox, which another controller may have changed meanwhile.
+    """Apply this controller's changes since `base` to the stored outbox, which another controller may have changed meanwhile.
 
-    `keep_open`: nobody else has ended threads, so an open one that the store lacks was lost with a restored backup.
+    `keep_open`: no other controller has ended threads, so an open thread that the store lacks was lost when a backup was
+    restored.
     """
     before, found = {one.id: one for one in base.threads}, {one.id: one for one in stored.threads}
     for thread in ours.threads:

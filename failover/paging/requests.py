@@ -54,7 +54,7 @@ def _is_url(text: str) -> bool:
 
 
 def pagerduty(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
-    """Events API v2."""
+    """Build a request for PagerDuty's Events API v2."""
     key = message.key
     if len(key.encode()) > PAGERDUTY_KEY_MAX:
         key = f"{key.encode()[:200].decode(errors='ignore')}/{hashlib.sha256(key.encode()).hexdigest()[:32]}"
@@ -85,7 +85,7 @@ def pagerduty(message: Message, endpoint: NotifierEndpoint, now: datetime) -> Pa
 
 
 def defused(text: str) -> str:
-    """The text with an invisible joiner in all that a chat would turn into a mention or a link."""
+    """Insert an invisible joiner wherever a chat client would turn the text into a mention or a link."""
     text = re.sub(r"(?<![a-z0-9])@(?=\w)|@(?=(?:channel|here|everyone|all)\b)", "@\u2060", text)
     return text.replace("://", ":\u2060//").replace("](", "]\u2060(").replace("www.", "www\u2060.")
 
@@ -126,7 +126,7 @@ def slack(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerR
 
 
 def alertmanager(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
-    """API v2. The labels identify the alert, so they stay the same for all messages of a key."""
+    """Build a request for Alertmanager's API v2. The labels identify the alert, so they stay the same for all messages of a key."""
     resolved = message.event is MessageEvent.RESOLVED
     ends = min(now, message.ended or now) if resolved else now + timedelta(seconds=message.valid_s)
     labels = {
@@ -157,7 +157,7 @@ def alertmanager(message: Message, endpoint: NotifierEndpoint, now: datetime) ->
 
 
 def signature(secret: str, message_id: str, timestamp: int, body: bytes) -> str:
-    """As the Standard Webhooks specification 1.0 signs."""
+    """Sign a message according to the Standard Webhooks specification 1.0."""
     signed = hmac.digest(signing_key(secret), f"{message_id}.{timestamp}.".encode() + body, "sha256")
     return f"v1,{base64.b64encode(signed).decode()}"
 
@@ -190,17 +190,20 @@ def require_accepted(
     status, said = answer.status, f"HTTP {answer.status}{_quoted(answer.body, endpoint)}"
     if 200 <= status < 300:
         if not _confirms(kind, answer):
-            raise OutcomeUnknown(f"the answer is not that of {kind} ({said})")
+            raise OutcomeUnknown(f"the response is not a valid {kind} confirmation ({said})")
     elif 300 <= status < 400:
         raise Rejected(
-            f"the receiver redirects (HTTP {status}), and secrets follow no redirect: name the new address"
+            f"the receiver redirects (HTTP {status}), and redirects are not followed in order to "
+            "protect secrets: configure the notifier with the new URL"
         )
     elif status == 429 or (status >= 500 and answer.retry_after):
-        raise Throttled(f"the receiver asks to wait ({said})", retry_after_s=_wait_s(answer.retry_after, now))
+        raise Throttled(
+            f"the receiver asked to retry later ({said})", retry_after_s=_wait_s(answer.retry_after, now)
+        )
     elif 400 <= status < 500 and status not in (408, 425):
-        raise Rejected(f"the receiver refuses ({said})")
+        raise Rejected(f"the receiver rejected the notification ({said})")
     else:
-        raise Unavailable(f"the receiver fails ({said})")
+        raise Unavailable(f"the receiver returned an error ({said})")
 
 
 def _confirms(kind: NotifierType, answer: ReceiverAnswer) -> bool:
@@ -219,7 +222,7 @@ def _confirms(kind: NotifierType, answer: ReceiverAnswer) -> bool:
 
 
 def _wait_s(header: str, now: datetime) -> float | None:
-    """`Retry-After` has seconds or a date."""
+    """Parse a `Retry-After` header, which holds seconds or a date; None if it is invalid."""
     try:
         seconds = int(header) if header.isdecimal() else (parsedate_to_datetime(header) - now).total_seconds()
     except (ValueError, TypeError, OverflowError):

@@ -110,7 +110,7 @@ class Topic:
     """How long the alert must last before it is sent. None: do not send it now, but keep it open if it was sent."""
     ends_after_s: float = OVER_AFTER_S
     after_failback: str = ""
-    """Of an incident: the last failback to its region before it began."""
+    """For an incident: the ID of the last failback to its region before the incident began."""
 
 
 def topics_of(
@@ -201,7 +201,7 @@ def _with_offers(status: Status, topic: Topic) -> Topic:
 
 
 def _with_failing_clients(incident: Topic, conditions: Sequence[Condition]) -> Topic:
-    """Failing clients join an open incident: its repeated messages tell of them, and it is not resolved before they are served."""
+    """Add failing clients to an open incident. Its repeated messages mention them, and it stays open until they are served."""
     if not conditions:
         return incident
     told = tuple(one_line(one.sentence, SENTENCE_MAX) for one in conditions[:3])
@@ -225,7 +225,7 @@ def _news_of_drills(status: Status) -> Iterator[Topic]:
             title=f"{what} has begun",
             since=one["began_at"],
             details=(
-                f"{one['actor']} started it. This is no outage: it moves clients away, and back by itself.",
+                f"{one['actor']} started this drill. This is not an outage: the drill moves traffic away and then back automatically.",
             ),
             commands=("failover status", "failover drill stop"),
             applications=tuple(one["applications"]),
@@ -359,14 +359,17 @@ def _incident(status: Status, region: str, causes: Sequence[tuple[Condition, Sco
 def _others_out(status: Status, region: str) -> Iterator[str]:
     others = {one["region"] for one in status["clusters"] if not one["serves"]} - {region}
     if others:
-        yield f"Also out: {some(sorted(others))}. The guard `regions-at-once` may leave this loss to you; you are then told."
+        yield (
+            f"Other regions with clusters that are not known to serve traffic: {some(sorted(others))}. The guard "
+            "`regions-at-once` may block automatic failover for this outage; you are notified if it does."
+        )
 
 
 def _what_modes_do(modes: dict[str, str]) -> Iterator[str]:
     for among, sentence in (
-        (("auto",), "Automation moves {} by itself, as far as the guards allow."),
+        (("auto",), "Automation moves {} without approval, as far as the guards allow."),
         (("approve",), "Automation moves {} once you have approved its plan."),
-        (("recommend", "observe"), "Automation does not move {}: you start that."),
+        (("recommend", "observe"), "Automation does not move {}: you must start the failover manually."),
     ):
         if names := [name for name, mode in modes.items() if mode in among]:
             yield sentence.format(some(names))
@@ -417,7 +420,7 @@ def _outside_incidents(
 
 
 def _key(code: str, subject: str, severity: Severity) -> str:
-    """A pager notifies once for a key, so a warning has another key than the page that it may become."""
+    """Build an alert's key. A pager notifies once per key, so a warning has a different key from the page that it may become."""
     return "/".join(filter(None, (code, subject, "" if severity is Severity.PAGE else severity.value)))
 
 
@@ -451,7 +454,7 @@ def without_controller(topics: Iterable[Topic], holder: str, why: str, after_s: 
                 Condition(
                     code="left-by-detach",
                     severity=Severity.PAGE,
-                    summary="A controller was left behind by a detach",
+                    summary="A controller still uses the old store after `failover store detach`",
                     sentence=sentence,
                 )
             )
@@ -459,11 +462,11 @@ def without_controller(topics: Iterable[Topic], holder: str, why: str, after_s: 
     condition = Condition(
         code="no-controller",
         severity=Severity.PAGE,
-        summary="No controller acts",
-        sentence=f"Controller {holder} cannot lead, and knows of no other that does: {why}. Until one acts, nothing fails over.",
+        summary="No controller is the leader",
+        sentence=f"Controller {holder} cannot become the leader, and knows of no other leader: {why}. Failover is not possible until there is a leader.",
     )
     runbook = "store-without-quorum" if "etcd" in why else condition.kind.runbook
-    unhandled = ("Automation moves nothing, because no controller acts.",)
+    unhandled = ("Automation cannot fail over any application, because no controller is the leader.",)
     incidents = (one for one in topics if one.code == INCIDENT)
     return [
         replace(topic_of(condition), begins_after_s=after_s, runbook=runbook),
@@ -490,7 +493,7 @@ def _bounded(topics: Sequence[Topic], opened: set[str]) -> Iterator[Topic]:
             key=_key(code, "(more)", Severity(severity)),
             subject="",
             title=f"{len(more)} more like this: {more[0].title}",
-            details=(f"Concerned: {some(one.subject for one in more)}.",),
+            details=(f"Affected: {some((one.subject for one in more))}.",),
             applications=tuple(sorted({name for one in more for name in one.applications})),
             regions=(),
         )

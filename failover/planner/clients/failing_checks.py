@@ -59,7 +59,7 @@ def _refusal(fleet: FleetView, application: Application, part: ApplicationSteps)
     )
     if not harmed:
         return None
-    causes = "; ".join(f"{name}, where it fails its check: {failing[name]}" for name in harmed)
+    causes = "; ".join(f"{name}, where the application fails its check: {failing[name]}" for name in harmed)
     return Refusal(
         code=FAILING_CHECK,
         sentence=f"more clients of {application.name} would go to {causes}",
@@ -119,7 +119,7 @@ def _without_checks(fleet: FleetView, applications: frozenset[ApplicationName]) 
 
 
 def _undone(parts: Sequence[ApplicationSteps]) -> tuple[int, int]:
-    """(Applications that are left out or held back, replicas without a place)."""
+    """Count the applications that are left out or held back, and the unplaced replicas."""
     plans = [part.plan for part in parts]
     return sum(bool(one.left_out or one.held_back) for one in plans), sum(one.unplaced for one in plans)
 
@@ -128,7 +128,7 @@ def _with_last_resorts(fleet: FleetView, part: ApplicationSteps) -> ApplicationS
     """The part with a note for each remaining cluster that fails the application's check, or lacks its certificate."""
     application = fleet.policy.application(part.plan.application)
     notes = tuple(
-        f"{name} is the last choice, because it cannot serve {application.name}: {cause}"
+        f"{name} is used only as a last resort, because it cannot serve {application.name}: {cause}"
         for name, cause in last_resorts(fleet, application).items()
         if name not in fleet.sources
     )

@@ -12,5 +12,5 @@ def floor_replicas(*, demand: int, floor: int) -> Fraction:
 
 
 def keeps_floor(*, ready: int, demand: int, floor: int) -> bool:
-    """Nothing is rounded down: 6 ready replicas miss a floor of 6.6."""
+    """Whether the ready replicas reach the floor, without rounding: 6 ready replicas miss a floor of 6.6."""
     return ready >= floor_replicas(demand=demand, floor=floor)

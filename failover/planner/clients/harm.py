@@ -17,10 +17,10 @@ PATIENCE_S = 90.0
 
 
 def ready_before_clients_move(application: Application, demand: int, failing: Fraction) -> Fraction:
-    """Replicas that must be ready before the addresses of a dead cluster leave the names.
+    """Return the replicas that must be ready before the addresses of a dead cluster are removed from DNS.
 
-    `failing`: the share of clients that reach a dead address now. They move once the share of missing replicas is smaller
-    than that and `LEAST_READY` of the demand is ready, or once the floor is reached. `hold` always waits for the floor.
+    `failing`: the share of clients that reach a dead address now. They move once the share of missing replicas is smaller than
+    that and `LEAST_READY` of the demand is ready, or once the floor is reached. `hold` always waits for the floor.
     """
     at_floor = floor_replicas(demand=demand, floor=application.floor)
     if application.on_shortage is OnShortage.HOLD:

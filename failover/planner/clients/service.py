@@ -121,7 +121,9 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
 
 
 def while_draining(clients: Clients, need: Need, sources: Collection[ClusterName]) -> Need:
-    """The need during a drain of `sources`. One that the policy no longer lists may still have clients, and they move too."""
+    """Return the `Need` during a drain of `sources`. A source that the policy no longer lists may still have clients, which move
+    too.
+    """
     return replace(need, drained=(clients.shares(need.resting).keys() & set(sources)) - clients.listed)
 
 

@@ -24,7 +24,9 @@ def unless_clients_suffer(fleet: FleetView, part: ApplicationSteps) -> Applicati
 
 
 def _comparison(fleet: FleetView, application: Application, part: ApplicationSteps) -> ServedShares:
-    """The replicas that the plan adds count as ready afterwards, because its run waits for them."""
+    """Build the before-and-after comparison. Replicas that the plan adds count as ready afterwards, because its run waits for
+    them.
+    """
     workloads = [one for one in application.workloads if not is_single_writer(fleet, one)]
     clients = clients_in(fleet, application)
     ready = {

@@ -19,7 +19,7 @@ from failover.planner.clients.service import Need, service
 from failover.planner.records.clients import Clients
 
 CLEARLY_WORSE = Fraction(1, 100)
-"""A change is refused from this share of additional clients that fail."""
+"""A change is refused if at least this additional share of clients would fail."""
 DISTRUSTS_PROBES = frozenset({"dead-endpoint", "not-healthy"})
 """A person who overrides one of these rules says that a cluster serves although its probes fail."""
 
@@ -79,8 +79,8 @@ class ServedShares:
         return Refusal(
             code="capacity-floor",
             sentence=(
-                f"{label} would lose its secondary {', '.join(leaving)}, while probes of {', '.join(staying)} fail. "
-                "The provider may have sent all clients to the secondary"
+                f"DNS record {label} would lose its secondary {', '.join(leaving)}, while probes of "
+                f"{', '.join(staying)} fail. The provider may have sent all clients to the secondary"
             ),
             evidence=tuple(staying),
             application=self.application.name,
@@ -113,8 +113,8 @@ class ServedShares:
         return Refusal(
             code="capacity-floor",
             sentence=(
-                f"{round(100 * (served_before - served))} % more of the clients of {label} would fail than now, "
-                f"because more of them would go to {' and to '.join(causes) or 'clusters with too few replicas'}"
+                f"an additional {round(100 * (served_before - served))} % of the clients of {label} would fail, because more "
+                f"of them would go to {' and to '.join(causes) or 'clusters with too few replicas'}"
             ),
             evidence=(*down, *short),
             application=self.application.name,
@@ -136,7 +136,9 @@ class ServedShares:
         return not empty and (unseen or self.probes.serves(cluster, self.application))
 
     def _carried(self, clients: Clients, ready: ReplicaCounts) -> dict[ClusterName, Fraction]:
-        """The part of its clients that each cluster's replicas carry. A cluster whose replicas are unknown is left out."""
+        """Return the share of each cluster's clients that its replicas can serve. Clusters whose replicas are unknown are left
+        out.
+        """
         found: dict[ClusterName, Fraction] = {}
         for ref, need in self.needs.items() if self.after_loss else ():
             for name, needed in service(clients, need, {}, floor=self.application.floor).needed.items():

@@ -13,9 +13,9 @@ from failover.model.snapshot import Snapshot
 from failover.planner.databases.situation import Decision, Situation
 
 STANDBY_GROUPS = 10
-"""Added to a standby's group, so that it comes after every group of the writer's region."""
+"""Added to a standby cluster's placement group, so that it comes after every group of the writer's region."""
 WITHOUT_DATABASE_S = 366 * 86400.0
-"""In place of `movesOnAfter`: replicas that crash for want of a writer would crash elsewhere too."""
+"""Replaces `movesOnAfter` while the database has no writer: replicas that crash for that reason would crash elsewhere too."""
 
 
 class Standbys(Enum):
