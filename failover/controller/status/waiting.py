@@ -47,7 +47,7 @@ def _since(item: WaitingReplicas, now: Now) -> Any:
 def rollout_rows(
     application: Application, cluster: ClusterName, world: ObservedFleet
 ) -> list[document.RolloutRow]:
-    """The application's workloads whose rollout will not go on by itself."""
+    """Returns the application's workloads whose rollout has failed, is paused or is terminating."""
     seen = world.inventories.get(cluster)
     states = [seen.workload(workload.ref) for workload in application.workloads] if seen else []
     return [

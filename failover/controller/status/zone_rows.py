@@ -16,7 +16,7 @@ from failover.status import document as rows
 
 
 def zone_rows(context: Context, recent: Sequence[Run], now: Now) -> list[rows.ZoneRow]:
-    """`recent`: the runs whose old answers resolvers may still give."""
+    """Returns one status row for each zone. `recent`: the runs whose previous DNS answers may still be cached by resolvers."""
     policy, observed, runs = context.policy, context.observed, context.history.runs
     drift = drifted(policy, runs, observed.zones_since_changes())
     warnings = record_warnings(policy, context.journal.owned, observed.zones)

@@ -87,8 +87,8 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         if context.leadership.acting(context.now()) and not reviewed:
             context.proven_head = max(context.proven_head, copy.head)
             context.require_operator_review(
-                f"the copy of the baseline replicas in {name} names journal entry {copy.head}, which this journal lacks: it was "
-                "restored or replaced; check what was lost, then `failover resume`"
+                f"the copy of the baseline replica counts in {name} refers to journal entry {copy.head}, which this journal lacks: "
+                "the journal was restored or replaced; check what was lost, then run `failover resume`"
             )
 
     def _grant(self, name: ClusterName) -> Permit | Refusal:

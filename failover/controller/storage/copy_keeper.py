@@ -116,7 +116,7 @@ class CopyKeeper(ABC, Generic[Item]):
         text = await self._context.ports.clusters[name].read_copy(self.key)
         known.content = await self._take(name, text) if text else ((), 0)
         if known.content is None:
-            self._tell(name, f"the copy of {self.about} in {name} is damaged, and is replaced")
+            self._tell(name, f"the copy of {self.about} in {name} is damaged, and will be replaced")
         known.text, known.term, known.read_at = text, term, self._context.now().mono
 
     async def _write(self, name: ClusterName, known: _ClusterCopy[Item]) -> None:
@@ -135,7 +135,7 @@ class CopyKeeper(ABC, Generic[Item]):
         self._tell(name, full if wanted[1] else "")
 
     def _tell(self, name: ClusterName, trouble: str) -> None:
-        """Logs each trouble once."""
+        """Logs a problem with a cluster's copy, unless the same problem was logged last."""
         if trouble and trouble != self._copies[name].trouble:
             self._context.emit_event(f"{self.key}.trouble", trouble, cluster=name)
         self._copies[name].trouble = trouble

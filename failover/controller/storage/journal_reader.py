@@ -15,7 +15,7 @@ CHECKPOINT_EVERY = 5000
 
 
 class JournalReader:
-    """Its methods raise StoreError."""
+    """Keeps the controller's state up to date with the journal in the store. Its methods raise StoreError."""
 
     def __init__(self, context: Context) -> None:
         self._context, self._store = context, context.ports.store

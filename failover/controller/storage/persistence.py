@@ -103,7 +103,7 @@ class StatePersistence:
             self._context.demand.restore(json.loads(demand))
 
     async def learn_identities(self) -> None:
-        """Load the identities of all clusters. A person may have accepted a new one while we were standby."""
+        """Loads the identities of all clusters. A person may have accepted a new one while this controller was a standby."""
         await self._read(USERS_KEY)  # so that ours replace those of the last leader
         identities = await self._read(IDENTITIES_KEY)
         if identities is not None:
@@ -206,7 +206,10 @@ class StatePersistence:
         context, warning = self._context, self._store.disk_warning
         if bool(warning) != context.disk_full:
             context.disk_full = bool(warning)
-            sentence = warning or "the store's disk has room again, and the journal's reserve stands"
+            sentence = (
+                warning
+                or "the store's disk has free space again, and the space reserved for the journal is restored"
+            )
             context.emit_event("journal.reserve", sentence)
 
     def _holds(self, now: Now) -> frozenset[tuple[Subject, float]]:

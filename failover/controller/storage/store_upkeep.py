@@ -51,7 +51,7 @@ class StoreUpkeep:
         self._retention_at = context.now().mono + FIRST_RETENTION_S
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Repeats the maintenance until cancelled."""
         while True:
             behind = False
             await self.measure()
@@ -75,7 +75,9 @@ class StoreUpkeep:
             return not urgent and context.now().mono >= self._seals_from and await self._store.seal()
         except StoreDoubt as error:
             self._seals_from = context.now().mono + AFTER_DAMAGE_S
-            sentence = f"old journal entries are not compressed: {error}; `failover audit verify` tells more"
+            sentence = (
+                f"cannot compress old journal entries: {error}; run `failover audit verify` for details"
+            )
             context.notice("journal.trouble", sentence, about="seal")
             return False
 

@@ -30,8 +30,8 @@ from failover.probes import refusal_of
 REFERENCES_MIN = 2
 
 OF_VANTAGES = {
-    "vantage-silent": "Start it again, or look at the network between it and the controller.",
-    "self-suspect": "Look at its network: too few of its references answer.",
+    "vantage-silent": "Restart the vantage, or check the network between the vantage and the controller.",
+    "self-suspect": "Check the vantage's network: too few of its reference addresses answer.",
 }
 """The health detector's alerts about monitoring gaps, with their remedies."""
 
@@ -62,7 +62,7 @@ def _files(problems: Sequence[Problem]) -> Iterator[Cause]:
             subject="",
             sentence=f"the policy files cannot be used, and the last valid policy stays in force: "
             f"{problems[0].sentence}{more}",
-            remedy="Mend the files; this names every place.",
+            remedy="Fix the policy files. This command lists every error.",
             commands=("failover validate",),
         )
 
@@ -79,10 +79,11 @@ def _clusters(context: Context, judged: dict[ClusterName, Verdict]) -> Iterator[
             yield Cause(
                 code="fence-missing",
                 subject=name,
-                sentence=f"{name} would not refuse a controller that no longer leads: its admission policy is missing or out "
-                "of date, or its API server no longer reads the fence, so only resourceVersion and the lease's margin hold",
-                remedy="Apply the fence there, or say `fence: best-effort` in the policy. `failover validate --live` tells "
-                "whether the API server has to be restarted.",
+                sentence=f"{name} would not reject changes from a former leader: its admission policy is missing or "
+                "out of date, or its API server no longer reads the fence, so only resourceVersion checks "
+                "and the lease's safety margin protect the cluster",
+                remedy="Apply the fence in that cluster, or set `fence: best-effort` in the policy. `failover "
+                "validate --live` shows whether the API server has to be restarted.",
                 commands=(f"failover rbac --fence --cluster {name}",),
             )
         if (fresh and not error) or _is_down(judged.get(name)):
@@ -91,21 +92,22 @@ def _clusters(context: Context, judged: dict[ClusterName, Verdict]) -> Iterator[
             yield Cause(
                 code="cluster-replaced",
                 subject=name,
-                sentence=f"the kubeconfig of {name} reaches another cluster than before, so nothing is read or changed there",
-                remedy="If it was rebuilt, accept it; if not, mend the kubeconfig.",
+                sentence=f"the kubeconfig of {name} now points to a different cluster, so nothing is read or changed there",
+                remedy="If the cluster was rebuilt, accept its new identity. Otherwise, fix the kubeconfig.",
                 commands=(f"failover ack cluster/{name} --identity",),
             )
             continue
         age = f"has not been read for {duration(now - seen.taken_mono)}" if seen else "has never been read"
-        why = _without_name(closed or error, name) or "the API server does not complete its answer"
+        why = _without_name(closed or error, name) or "the API server does not finish its response"
         ours = bool(closed) or name in observed.refused_clusters
         yield Cause(
             code="cluster-unreadable",
             subject=name,
-            sentence=f"cluster {name} {age}, and takes no replicas without a recent reading: {why}",
-            remedy="Mend what it names, then check every cluster."
+            sentence=f"cluster {name} {age}, and receives no new replicas without a recent inventory: {why}",
+            remedy="Fix this error, then check every cluster."
             if ours
-            else "Vantages may reach its API server; look at its load, and at the way from the controller to it.",
+            else "Vantages may still reach the cluster's API server. Check the API server's "
+            "load, and the network path from the controller.",
             commands=("failover validate --live",) if ours else (),
             page=ours,
             reason=_impersonal(why, name),
@@ -128,10 +130,13 @@ def _applications(context: Context, judged: dict[ClusterName, Verdict]) -> Itera
             unread = [ref for ref in application.workloads_at(name) if seen.why_unread(ref)]
             trouble = observed.object_troubles.get((name, application.name))
             if unread:
-                what = f"the replicas of {some(map(str, unread), 3)} in {name} are unknown, and it takes none of them"
+                what = (
+                    f"the replica counts of {some(map(str, unread), 3)} in {name} are "
+                    "unknown, so none of these replicas can be added there"
+                )
                 yield _unread(context, name, application.name, what, seen.why_unread(unread[0]), at_once=True)
             elif trouble is not None and application.name in deployed and name in application.clusters:
-                what = f"the objects of {application.name} in {name} cannot be read, so it does not get those that it lacks"
+                what = f"the objects of {application.name} in {name} cannot be read, so missing objects are not created there"
                 yield _unread(context, name, application.name, what, _without_name(trouble.sentence, name))
 
 
@@ -150,10 +155,13 @@ def _unread(
     remedy, commands = "Other applications are not affected.", ("failover validate --live",)
     if forbidden:
         why = why.rpartition("; ")[0]
-        remedy = "Grant it with an administrator's kubeconfig: `failover join CONTEXT` does, or apply what this prints."
+        remedy = (
+            "Grant the permission with an administrator's kubeconfig: run `failover "
+            "join CONTEXT`, or apply the output of this command."
+        )
         commands = (f"failover rbac --cluster {cluster}",)
     if forbidden and has_manifests:
-        remedy = "Grant it with an administrator's kubeconfig: `failover join CONTEXT` does, and so does this deploy."
+        remedy = "Grant the permission with an administrator's kubeconfig: run `failover join CONTEXT` or this deploy command."
         commands = (f"failover deploy {application} --grant",)
     return Cause(
         code="application-unreadable",
@@ -209,14 +217,14 @@ def _ways(context: Context) -> Iterator[Cause]:
             yield Cause(
                 code="same-cluster",
                 subject=name,
-                sentence=f"clusters {other} and {name} are one and the same (kube-system has UID {seen.uid}), so its room "
-                "counts twice",
-                remedy="Mend the context of one of them, or take one out of the policy.",
+                sentence=f"clusters {other} and {name} are one and the same (kube-system has UID "
+                f"{seen.uid}), so that cluster's capacity is counted twice",
+                remedy="Fix the kubeconfig context of one of the two clusters, or remove one from the policy.",
             )
 
 
 def _is_down(verdict: Verdict | None) -> bool:
-    """The verdict says already that nothing answers there."""
+    """Whether the verdict already says that the cluster's data plane or control plane is down."""
     return verdict is not None and (
         verdict.kind.no_longer_serves or verdict.control.state is SignalState.DOWN
     )
@@ -230,8 +238,8 @@ def _zones(context: Context) -> Iterator[Cause]:
             yield Cause(
                 code="key-unreadable",
                 subject=zone.name,
-                sentence=f"zone {zone.name}: {lost}; what it said before stays in use",
-                remedy="Mend the file before the controller starts again.",
+                sentence=f"zone {zone.name}: {lost}; the credentials that were read earlier stay in use",
+                remedy="Fix the file before the controller restarts.",
                 reason=lost,
             )
         if error:
@@ -242,16 +250,16 @@ def _zones(context: Context) -> Iterator[Cause]:
                 sentence=f"zone {zone.name} cannot be read, so its records stay as they are: "
                 f"{_without_name(error, zone.name)}",
                 reason=_impersonal(_without_name(error, zone.name), zone.name),
-                remedy="Mend what it names, then check every zone."
+                remedy="Fix this error, then check every zone."
                 if ours
-                else "Look at its provider or primary name server, and at the way from the controller to it.",
+                else "Check the zone's provider or primary name server, and the network path from the controller.",
                 commands=("failover validate --live",) if ours else (),
                 page=True,
             )
 
 
 def _references(context: Context) -> Iterator[Cause]:
-    """Vantages that cannot check themselves, because they may not ask their references."""
+    """Yields a cause for each vantage that cannot probe some of the references with which it tests its own network."""
     fleet = context.policy.fleet
     for vantage in fleet.vantages:
         if not vantage.references:
@@ -264,15 +272,15 @@ def _references(context: Context) -> Iterator[Cause]:
         left = len(vantage.references) - len(refused)
         if len(vantage.references) in range(1, REFERENCES_MIN):
             refused = [
-                f"{item.name} (it takes {REFERENCES_MIN} to check itself)" for item in vantage.references
+                f"{item.name} (a vantage requires {REFERENCES_MIN} references to test its own network)"
+                for item in vantage.references
             ]
         if refused:
             yield Cause(
                 code="reference-unasked",
                 subject=vantage.name,
-                sentence=f"vantage {vantage.name} never asks its reference{'s' if len(refused) > 1 else ''} "
-                f"{', '.join(refused)}",
-                remedy="Mend its references in the Fleet document.",
+                sentence=f"vantage {vantage.name} never probes its reference{'s' if len(refused) > 1 else ''} {', '.join(refused)}",
+                remedy="Fix the vantage's references in the Fleet document.",
                 commands=("failover validate",),
                 reason=" ".join(refused),
                 explains=(("self-suspect", vantage.name),) if left < REFERENCES_MIN else (),
@@ -295,7 +303,7 @@ def _vantages(context: Context, judged: dict[ClusterName, Verdict]) -> Iterator[
             yield Cause(
                 code="vantage-cordoned",
                 subject=name,
-                sentence=f"vantage {name} has no vote, {cordon.by} cordoned it{why}",
+                sentence=f"vantage {name} does not vote, because {cordon.by} cordoned it{why}",
                 commands=(f"failover uncordon {cordon.target}",),
             )
     for alert in context.judgement.alerts:
@@ -334,8 +342,8 @@ def _voteless(context: Context, blind: BlindVantages, gone: set[VantageName]) ->
             yield Cause(
                 code="vantage-voteless",
                 subject=vantage.name,
-                sentence=f"vantage {vantage.name} reports, but has no vote on any cluster: {reasons[0]}",
-                remedy="Look at its network, and at what its own log says.",
+                sentence=f"vantage {vantage.name} sends reports, but cannot vote on the health of any cluster: {reasons[0]}",
+                remedy="Check the vantage's network and its log.",
                 reason=reasons[0],
             )
 
@@ -357,7 +365,7 @@ def _unseen(context: Context, blind: BlindVantages, gone: set[VantageName]) -> I
         code="loss-unseen",
         subject="",
         sentence="; ".join(unseen_losses(found)),
-        remedy=f"Bring back {' or '.join(away)}." if away else "",
+        remedy=f"Bring vantage {' or '.join(away)} back into service." if away else "",
         commands=tuple(f"failover uncordon vantage/{name}" for name in cordoned),
         explains=_alerts_about(context, VerdictKind.UNKNOWN, clusters),
     )
@@ -383,6 +391,7 @@ def ending_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
                 code="zone-credentials-end",
                 subject=zone.name,
                 sentence=f"DNS zone {zone.name}: {expiry(zone.credentials_expire, now.date())[0]}",
-                remedy="Without them no record can change. Give the controllers new ones, and set `credentialsExpire` to their end.",
+                remedy="DNS records cannot be changed without valid credentials. Give the controllers new "
+                "credentials, and set `credentialsExpire` to their expiry date.",
                 page=level is ExpiryStage.PAGES,
             )

@@ -66,7 +66,9 @@ class BlindnessWatch:
                 self._told.remove(told)
                 code, subject = told.first.key
                 about = f" of {subject}" if subject else ""
-                self._context.emit_event("blind.over", f"{code}{about} is over", code=code, subject=subject)
+                self._context.emit_event(
+                    "blind.over", f"the monitoring gap {code}{about} is over", code=code, subject=subject
+                )
         groups = [[found[key] for key in found if key in told.members] for told in self._told]
         self.alerts = tuple(self._alert(group, now) for group in (*groups, *self._early(found)) if group)
         self._repeated = frozenset(
@@ -127,7 +129,7 @@ def _sentence(first: Cause, others: Sequence[Cause]) -> str:
         return first.sentence
     names = [item.subject for item in others[:NAMED_MAX]]
     more = f" and {len(others) - NAMED_MAX} more" if len(others) > NAMED_MAX else ""
-    return f"{first.sentence}; the same holds for {', '.join(names)}{more}"
+    return f"{first.sentence}; the same applies to {', '.join(names)}{more}"
 
 
 def _log_line(first: Cause, others: Sequence[Cause]) -> str:

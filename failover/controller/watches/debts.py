@@ -1,4 +1,4 @@
-"""Finds pending changes: the deploys and deletions that a cluster missed while it was unreachable. In names, `debt` and `owed`.
+"""Finds pending changes: the deploys and deletions that a cluster missed while it was unreachable. Their JSON key is `owed`.
 
 Pending changes are not queued. They are computed from the deployed releases, the deletion orders and the ledger, so none is
 applied twice, and a newer deploy replaces them.
@@ -51,8 +51,8 @@ class Debt:
         parts = [counted(len(self.lacking), "object")] if self.lacking else []
         if self.older:
             parts.append(f"a newer version of {counted(len(self.older), 'object')}")
-        why = self.waits_for or "it gets what it lacks now"
-        return f"{self.cluster} is owed {' and '.join(parts)} of {self.application}: {why}"
+        why = self.waits_for or "the pending changes are being applied now"
+        return f"{self.cluster} has not yet received {' and '.join(parts)} of {self.application}: {why}"
 
 
 def debts(context: Context) -> tuple[Debt, ...]:
@@ -85,7 +85,9 @@ def _obsolete(context: Context, known: Collection[ClusterName]) -> Iterator[Debt
                 lacking=(),
                 older=(),
                 obsolete=rows,
-                waits_for=why or _not_stable(context, cluster, "loses them") or _held_back(context),
+                waits_for=why
+                or _not_stable(context, cluster, "will have them removed")
+                or _held_back(context),
             )
 
 
@@ -94,7 +96,7 @@ def _unread(context: Context, deletion: Deletion) -> str:
     unread = unread_manifests(context, [deletion.application])
     if not unread or deletion.kind is RunKind.HANDOVER or "needed" in deletion.overrides:
         return ""
-    return f"the manifests of {some(unread, 3)} cannot be read, and may name them (`failover validate`)"
+    return f"the manifests of {some(unread, 3)} cannot be read, and may still refer to these objects (`failover validate`)"
 
 
 def _lacking(context: Context, known: Collection[ClusterName]) -> tuple[Debt, ...]:
@@ -108,7 +110,7 @@ def _lacking(context: Context, known: Collection[ClusterName]) -> tuple[Debt, ..
 
 
 def _owed(context: Context, deployed: Deployed) -> Mapping[ClusterName, str]:
-    """The clusters that could not be asked when the deploy began, and those that fell silent while it ran."""
+    """Returns the clusters that were unreachable when the deploy began, or became unreachable while it ran."""
     version = (deployed.release.application, deployed.release.version)
     silent = [cluster for *which, cluster in context.history.unfinished_deploys if tuple(which) == version]
     return dict.fromkeys(silent, "") | dict(deployed.owed)
@@ -129,13 +131,13 @@ def _debt(context: Context, deployed: Deployed, cluster: ClusterName, uid: str) 
     why = _by_hand(context, deployed, cluster, uid)
     promoted = _is_promoted_elsewhere(context, deployed, cluster)
     if not why and promoted is False:
-        waits = "it has no replicas, and gets the version once the other clusters have promoted it"
+        waits = "the cluster runs no replicas of the Rollout, and gets the version once the other clusters have promoted it"
         older = tuple(item for item in open_ if item.ref in owned)
         return Debt(
             application=release.application, cluster=cluster, lacking=lacking, older=older, waits_for=waits
         )
     if not why and not lacking and not promoted:
-        why = f"`failover deploy {release.application}` brings it"
+        why = f"run `failover deploy {release.application}` to apply the newer version"
     return Debt(
         application=release.application,
         cluster=cluster,
@@ -182,7 +184,7 @@ def _has_promoted(
 
 
 def _not_ours(context: Context, cluster: ClusterName) -> set[ObjectRef]:
-    """Objects in the latest reading that failover does not own: a deploy leaves them alone."""
+    """Returns the objects from the latest read that failover does not manage. A deploy leaves them unchanged."""
     seen, owned = context.seen_objects.get(cluster), context.ledger.owned.get(cluster, {})
     return {state.ref for state in seen.states if state.exists and state.ref not in owned} if seen else set()
 
@@ -192,30 +194,42 @@ def _by_hand(context: Context, deployed: Deployed, cluster: ClusterName, uid: st
     application, observed = deployed.release.application, context.observed
     wanted = context.releases.wanted.get(application)
     if cluster in observed.identity_mismatches or (uid and observed.identities.get(cluster, uid) != uid):
-        return f"the cluster's identity has changed since the deploy; `failover deploy {application}` brings them"
+        return f"the cluster's identity has changed since the deploy; run `failover deploy {application}` to apply the objects"
     if cluster in context.releases.unpromoted.get(application, ()):
-        return "its Rollout is not fully promoted in the other clusters, and a new one would skip its steps"
+        return (
+            "the application's Rollout is not fully promoted in the other clusters, "
+            "and a newly created Rollout would skip its steps"
+        )
     if application in context.releases.unrendered:
         return ""
     if wanted is None:
-        return "its manifests cannot be read now (`failover validate`)"
+        return "the application's manifests cannot be read now (`failover validate`)"
     if wanted.version != deployed.release.version:
-        return f"the manifests have changed since; `failover deploy {application}` brings what they say now"
+        return (
+            "the manifests have changed since the last deploy; run `failover deploy "
+            f"{application}` to apply the current manifests"
+        )
     return ""
 
 
-def _not_stable(context: Context, cluster: ClusterName, then: str = "gets what it lacks") -> str:
+def _not_stable(
+    context: Context, cluster: ClusterName, then: str = "will receive the pending changes"
+) -> str:
     """Why automation may not change the cluster yet; "" if it has been healthy for `stable`. `then`: what happens after that."""
     verdict = context.judgement.of_cluster(cluster)
     if not has_endpoint(context.policy.fleet, cluster):
-        return "it has no endpoint, so it waits for your own `failover deploy` or `failover delete`"
+        return "the cluster has no endpoint to probe, so you must run `failover deploy` or `failover delete` yourself"
     if verdict is None or verdict.kind is not VerdictKind.HEALTHY:
         kind = verdict.kind if verdict is not None else VerdictKind.UNKNOWN
-        return f"it is {kind}, and {then} once it has been healthy for `stable`"
+        return f"the cluster is {kind}, and {then} once it has been healthy for the policy's `stable` time"
     if not context.observed.reads(cluster):
-        return f"it cannot be read, and {then} once it can"
+        return f"the cluster cannot be read, and {then} once it is readable again"
     since = stable_from(verdict, context.policy.fleet.timing.stable_s)
-    return f"it {then} at {since:%H:%M:%S} UTC if it stays healthy" if since > context.now().wall else ""
+    return (
+        f"the cluster {then} at {since:%H:%M:%S} UTC if it stays healthy"
+        if since > context.now().wall
+        else ""
+    )
 
 
 def owed_row(debt: Debt) -> document.Owed:

@@ -66,10 +66,14 @@ def _of(name: DNSName, held: RecordSet | None, intended: RecordSet | None) -> It
     what = name.label
     if intended is not None and (held is None or _is_edited(name, held, intended)):
         yield (
-            f"{what} holds {_held(held)}, but the last run wrote {_held(intended)}: somebody edited it, or the provider missed the change"
+            f"{what} contains {_held(held)}, but the last run wrote {_held(intended)}: "
+            "somebody edited the record, or the provider missed the change"
         )
     if held is not None and held.ttl != name.ttl:
-        yield f"{what} has a TTL of {held.ttl} s, not {name.ttl} s: clients hold the old answer for that long"
+        yield (
+            f"{what} has a TTL of {held.ttl} s, not {name.ttl} s as in the policy: "
+            f"clients can cache an old answer for {held.ttl} s"
+        )
 
 
 def _is_edited(name: DNSName, held: RecordSet, written: RecordSet) -> bool:
@@ -84,7 +88,7 @@ def _is_edited(name: DNSName, held: RecordSet, written: RecordSet) -> bool:
 def record_warnings(
     policy: Policy, owned: frozenset[OwnedName], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ZoneName, tuple[str, ...]]:
-    """What a person should know about the names of applications, by zone: who may change them, and where they lead."""
+    """Returns warnings by zone: DNS names that failover does not manage, and addresses that belong to no cluster."""
     found = _unadopted(policy, owned, zones)
     for zone, sentences in _of_no_cluster(policy, zones).items():
         found[zone] = (*found.get(zone, ()), *sentences)
@@ -111,7 +115,10 @@ def _unadopted(
             fence = state.fence(application.name)
             if strange := not_ours(held, zone.name, application.name, fence, owned):
                 sentence = not_adopted(application.name, zone.name, strange).sentence
-                found[zone.name] = (*found.get(zone.name, ()), f"failover will not change it: {sentence}")
+                found[zone.name] = (
+                    *found.get(zone.name, ()),
+                    f"failover will not change these DNS records: {sentence}",
+                )
     return found
 
 
@@ -128,8 +135,8 @@ def _of_no_cluster(policy: Policy, zones: Mapping[ZoneName, ZoneState]) -> dict[
             for value in held.answered if held is not None and not held.unwritable else ():
                 if canonical_value(name.record_type, value) not in known:
                     sentence = (
-                        f"{name.label} holds {value}, which belongs to no cluster of the policy: "
-                        "no probe checks whether it serves"
+                        f"{name.label} contains {value}, which belongs to no cluster of the "
+                        "policy: no probe checks the health of that address"
                     )
                     found[name.zone] = (*found.get(name.zone, ()), sentence)
     return found

@@ -29,14 +29,14 @@ class _Claim:
 
 
 class JournalHeadWatch:
-    """What vantages claim of the journal that one controller keeps."""
+    """Compares this controller's journal with the latest entries that vantages report."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._claims: dict[VantageName, _Claim] = {}
 
     def mark(self) -> str:
-        """The mark of the journal's head with its seal, as vantages are told it."""
+        """Returns the fingerprint of the journal's latest entry with its HMAC, in the form that is sent to vantages."""
         context = self._context
         found = context.journal.marks.get(context.journal.head, "")
         return f"{found}.{_seal(context.journal.origin, context.journal.head, found)}" if found else ""
@@ -59,13 +59,17 @@ class JournalHeadWatch:
             or head <= context.operator_state.doubt_resolved_at_head
         ):
             return
-        holds = f"none after {context.journal.head}" if head > context.journal.head else "another one there"
+        holds = (
+            f"no entry after {context.journal.head}"
+            if head > context.journal.head
+            else "a different entry with that number"
+        )
         self._claims[report.vantage] = _Claim(head=head, holds=holds)
         if proven:
-            self._doubt(f"vantage {report.vantage} knows", head, holds)
+            self._doubt(f"vantage {report.vantage} has seen", head, holds)
         elif len(self._claims) >= self._vantages_needed():
             context.proven_head = max(context.proven_head, self._agreed_head())
-            self._doubt(f"vantages {', '.join(sorted(self._claims))} know", self._agreed_head(), holds)
+            self._doubt(f"vantages {', '.join(sorted(self._claims))} have seen", self._agreed_head(), holds)
 
     def causes(self) -> Iterator[Cause]:
         """Vantages whose claim is no proof, and that no other vantage shares."""
@@ -73,15 +77,15 @@ class JournalHeadWatch:
             yield Cause(
                 code="vantage-claims",
                 subject=name,
-                sentence=f"vantage {name} alone claims to know journal entry {claim.head}, but this journal has {claim.holds}; "
-                "that stops nothing",
-                remedy="If the journal was not replaced, somebody else may hold its token: give it a new one.",
+                sentence=f"only vantage {name} claims to have seen journal entry {claim.head}, but this journal has "
+                f"{claim.holds}; a single unproven claim does not block changes",
+                remedy="If the journal was not replaced, somebody else may have this vantage's token: give the vantage a new token.",
             )
 
     def _doubt(self, who: str, head: int, holds: str) -> None:
         self._context.require_operator_review(
-            f"{who} journal entry {head}, but this journal has {holds}: it was restored or replaced; check what was lost, then "
-            "`failover resume`"
+            f"{who} journal entry {head}, but this journal has {holds}: the journal was restored "
+            "or replaced; check what was lost, then run `failover resume`"
         )
 
     def _vantages_needed(self) -> int:
@@ -98,7 +102,7 @@ class JournalHeadWatch:
 
 @lru_cache(maxsize=256)
 def _seal(journal_origin: str, head: int, mark: str) -> str:
-    """Cached: every report of every vantage carries one, and most carry the same."""
+    """Returns the HMAC of a journal entry's fingerprint. Cached, because most vantage reports carry the same one."""
     return hmac.new(journal_origin.encode(), f"{head}.{mark}".encode(), hashlib.sha256).hexdigest()[
         :SEAL_LENGTH
     ]
