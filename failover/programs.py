@@ -21,7 +21,7 @@ _POLL_S = 0.05
 
 
 class ExitCause(Enum):
-    """Why a program is over."""
+    """Why a program ended."""
 
     EXITED = auto()
     TOO_SLOW = auto()
@@ -49,7 +49,10 @@ def run(
     output_max: int = OUTPUT_BYTES_MAX,
     confined: bool = True,
 ) -> Ran:
-    """Raises OSError where the program cannot be started. `confined`: limits its memory and its processor time."""
+    """Runs a program until it exits, exceeds a limit or `stop` is set. `confined` also limits its memory and CPU time.
+
+    Raises OSError if the program cannot be started.
+    """
     output, complaint = bytearray(), bytearray()
     with subprocess.Popen(  # noqa: S603 - no shell, and the words are ours
         command,

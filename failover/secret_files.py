@@ -24,15 +24,17 @@ def bearer_token(text: str, where: str, *, target: str = "") -> str:
 
 
 def read_private_file(path: Path, what: str = "key file", *, others_may_read: bool = False) -> bytes:
-    """The content of a secret file that belongs to this user or root. Raises LocalFault with what to do.
+    """Returns the content of a secret file owned by this user or root. Raises LocalFault with what to do.
 
-    A file of root's may be readable by its group, as PostgreSQL has it for its keys: so a pod that is not root reads a
-    mounted Secret (`fsGroup`). Links of this user or root are followed, such as those of a mounted Secret.
+    As in PostgreSQL, a file owned by root may be group-readable, so that a non-root pod can read a mounted Secret (`fsGroup`).
+    Symlinks owned by this user or root are followed, such as those of a mounted Secret.
     """
     owners = (os.geteuid(), 0)
     try:
         if path.is_symlink() and path.lstat().st_uid not in owners:
-            raise LocalFault(f"the {what} {path} is a link of another user (uid {path.lstat().st_uid})")
+            raise LocalFault(
+                f"the {what} {path} is a symlink owned by another user (uid {path.lstat().st_uid})"
+            )
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
     except OSError as error:
         raise LocalFault(f"the {what} {path} cannot be read: {error.strerror}") from None
@@ -43,14 +45,14 @@ def read_private_file(path: Path, what: str = "key file", *, others_may_read: bo
         if found.st_uid not in owners:
             raise LocalFault(f"the {what} {path} belongs to another user (uid {found.st_uid})")
         if others_may_read and found.st_mode & 0o002:
-            raise LocalFault(f"the {what} {path} may be written by everybody: chmod 600 it")
+            raise LocalFault(f"the {what} {path} is world-writable: chmod 600 it")
         if not others_may_read and (sentence := _too_open(found, path, what)):
             raise LocalFault(sentence)
         data = os.read(descriptor, BYTES_MAX + 1)
     finally:
         os.close(descriptor)
     if len(data) > BYTES_MAX:
-        raise LocalFault(f"the {what} {path} is larger than {BYTES_MAX // 1024} KiB: name another file")
+        raise LocalFault(f"the {what} {path} is larger than {BYTES_MAX // 1024} KiB: specify another file")
     return data
 
 

@@ -75,7 +75,9 @@ def result_of(definition: ProbeDefinition, status: int, body: bytes, location: s
     if outcome is Outcome.OK and definition.body_contains.encode() not in body[:BODY_MAX]:
         return ProbeResult(
             outcome=Outcome.WRONG_ANSWER,
-            detail=one_line(f"the first 64 KiB do not contain {definition.body_contains!r}", DETAIL_MAX),
+            detail=one_line(
+                f"the first 64 KiB of the response do not contain {definition.body_contains!r}", DETAIL_MAX
+            ),
         )
     return ProbeResult(outcome=outcome, detail="" if outcome is Outcome.OK else f"HTTP {status}")
 
@@ -105,7 +107,9 @@ class KeptConnection:
 
     async def send(self) -> Reply | None:
         if self._too_long:
-            return _unknown("its answer has 4 MiB or more; give the application a `probe` with another path")
+            return _unknown(
+                "the response is 4 MiB or larger; give the application a `probe` with another path"
+            )
         if refusal := self._refusal():
             return _unknown(refusal)
         if self._request.inferred and not self._opened and (refused := await self._choose_protocol()):

@@ -21,14 +21,14 @@ from failover.probes.request_limits import BODY_MAX, HEADER_MAX, USER_AGENT
 from failover.probes.tls import context_for_checks
 
 BODY_WAIT_S = 1.0
-"""The body proves nothing. It is read so that the server logs no aborted request."""
+"""How long to read the response body. The body is ignored, and is read only so that the server logs no aborted request."""
 NO_CERTIFICATE_ALERTS = ("TLSV1_UNRECOGNIZED_NAME", "TLSV1_ALERT_INTERNAL_ERROR")
 """How nginx with `ssl_reject_handshake` and Caddy say that they have no certificate for a name."""
 WRONG_FOR_EVERY_CLIENT = {
     9: "its certificate is not yet valid",
     10: "its certificate has expired",
     18: "its certificate is self-signed, like the default one of an ingress",
-    62: "its certificate is for another name",
+    62: "its certificate is for another host name",
 }
 """By OpenSSL's X509_V_ERR code. With any other code, the application's clients may trust an authority that we do not know."""
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})")
@@ -92,7 +92,7 @@ async def _by_https(definition: ProbeDefinition, local_addr: LocalAddress) -> Pr
         return replace(_inconclusive(one_line(detail, DETAIL_MAX)), certificate=Certificate.UNTRUSTED)
     except _ERRORS as error:
         if isinstance(error, ssl.SSLError) and error.reason in NO_CERTIFICATE_ALERTS:
-            return _wrong_certificate("it has no certificate for this name")
+            return _wrong_certificate("the server has no certificate for this host name")
         result = _result_of_error(error)
         unreached = result.answer is Answer.NO_ANSWER
         return replace(

@@ -42,7 +42,7 @@ class Dialer(Protocol):
     """A prober that can also keep connections."""
 
     async def aim(self, client: NameClient, definition: ProbeDefinition) -> Aim | ProbeResult:
-        """`client.aim`, after the lookups that its cache needs."""
+        """Refreshes the client's DNS cache, then returns the request to send, or a result that says why there is none."""
         ...
 
     async def resolve(self, host: str, definition: ProbeDefinition) -> Resolution:
@@ -62,7 +62,7 @@ class KeptClient:
         self._where: str = target.cluster
         self._served = False
         """Whether the drilled cluster accepted the request with a better status than 404."""
-        self._unopened = _unknown("the vantage began too late to open a connection before the DNS change")
+        self._unopened = _unknown("the vantage started too late to open a connection before the DNS change")
         self._failure = ""
         self.count = KeptCount(id=order)
 
@@ -110,7 +110,7 @@ class KeptClient:
                 self._served = reply.status != HTTPStatus.NOT_FOUND
                 return self._judged(reply)
             await self._drop()
-            why = f"no connection served before the move: {reply.result.detail or reply.result.outcome}"
+            why = f"no request to the cluster succeeded before traffic was moved: {reply.result.detail or reply.result.outcome}"
         self._unopened = _unknown(why)
         return self._unopened
 
@@ -124,19 +124,22 @@ class KeptClient:
         The DNS name is not enough: with weights or latency routing, its answer may hold only another cluster.
         """
         if self._definition.probe is ProbeKind.TCP:
-            return [], "its probe is `tcp`, which sends no request"
+            return [], "the application's probe is `tcp`, which sends no HTTP request"
         aim = await self._dialer.aim(self._names, self._definition)
         if not isinstance(aim, Aim):
             return [], aim.detail
         if not aim.leads_to:
-            return [], "its addresses belong to no cluster, so clients probably connect to a proxy"
+            return (
+                [],
+                "the DNS name resolves to addresses that belong to no cluster, so clients probably connect to a proxy",
+            )
         found: list[str] = []
         for host in self._target.hosts:
             if is_address(host):
                 found.append(host)
             elif not found:
                 found += (await self._dialer.resolve(host, self._definition)).addresses
-        return found, "the vantage finds no address of the cluster"
+        return found, "the vantage cannot find an IP address for the cluster"
 
     def _judged(self, reply: Reply) -> ProbeResult:
         """Classifies a reply. A 404 never counts as success, because an ingress also answers 404 once the pods are gone."""
@@ -144,7 +147,8 @@ class KeptClient:
         if result.outcome.is_success and reply.status == HTTPStatus.NOT_FOUND:
             if not self._served:
                 return _unknown(
-                    "the answer was HTTP 404 before the move too; give its `probe` a path that answers 200"
+                    "the response was already HTTP 404 before traffic was moved; give the "
+                    "application's `probe` a path that answers 200"
                 )
             result = replace(result, outcome=Outcome.WRONG_ANSWER, detail="HTTP 404")
         if result.outcome.is_success:
@@ -155,7 +159,7 @@ class KeptClient:
 
 async def _first_reply(connection: ClientConnection) -> Reply:
     reply = await connection.send()
-    assert reply is not None, "the first request opens the connection"
+    assert reply is not None, "the first request opens the connection, so it must return a reply"
     return reply
 
 

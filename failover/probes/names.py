@@ -13,11 +13,11 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 
 ADDRESSES_MAX = 16
-"""Addresses of one name that are probed."""
+"""The maximum number of addresses to probe for one host name."""
 PATIENCE_S = 0.5
 """How long a probe waits for a lookup while it has a recent answer: the probe itself needs its whole timeout."""
 RECENT_S = 30.0
-"""Half of the TTL that clouds give their load balancers."""
+"""How long an earlier answer may be reused: half of the TTL that clouds give their load balancers."""
 LookUp = Callable[[str], tuple[str, ...]]
 
 
@@ -37,7 +37,7 @@ class Resolved:
 
 
 class NameCache:
-    """The lookups of one prober."""
+    """Runs one prober's host name lookups, and remembers the latest answers."""
 
     def __init__(self, look_up: LookUp = system_look_up) -> None:
         self._look_up = look_up

@@ -86,7 +86,9 @@ class ProberSet:
         """Resolves a host name and probes its addresses. A failed lookup says nothing about the cluster (I5)."""
         answer = await self._names.resolve(definition.address, definition.timeout_s)
         if not answer.addresses:
-            detail = one_line(f"{definition.address} does not resolve here: {answer.error}", DETAIL_MAX)
+            detail = one_line(
+                f"{definition.address} does not resolve at this vantage: {answer.error}", DETAIL_MAX
+            )
             return ProbeResult(outcome=Outcome.LOCAL, detail=detail)
         first, *others = answer.addresses
         return await self._probe_addresses(replace(definition, address=first, more_addresses=tuple(others)))
@@ -119,7 +121,8 @@ class ProberSet:
         send = self._kinds.get(definition.probe)
         if send is None:
             return ProbeResult(
-                outcome=Outcome.LOCAL, detail=f"this version has no prober for {definition.probe}"
+                outcome=Outcome.LOCAL,
+                detail=f"this version of failover does not support the probe type {definition.probe}",
             )
         started = time.monotonic()
         try:

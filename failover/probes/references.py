@@ -45,7 +45,7 @@ class SelfCheck:
         self.suspect = (
             ""
             if answering >= ANSWERING_MIN
-            else f"only {answering} of {len(results)} references answer (silent: {', '.join(silent)})"
+            else f"only {answering} of {len(results)} reference addresses answer (no answer from: {', '.join(silent)})"
         )
         return self.suspect
 
@@ -60,7 +60,7 @@ def _named(name: str, result: ProbeResult | BaseException) -> str:
     """Returns the name of a failed reference, plus the reason if the fault is local, such as a forbidden address."""
     if isinstance(result, BaseException) or result.outcome is not Outcome.LOCAL:
         return name
-    return f"{name}, which was not asked: {result.detail}"
+    return f"{name}, which was not probed: {result.detail}"
 
 
 def _definition(item: Reference, interval_s: float, timeout_s: float) -> ProbeDefinition:

@@ -17,7 +17,7 @@ QUESTIONS_MAX = 8
 
 
 async def resolve(host: str, resolvers: Sequence[ZoneServer], timeout_s: float) -> Resolution:
-    """A and AAAA together. Without `resolvers`, it asks those of /etc/resolv.conf. Never raises."""
+    """Resolves the A and AAAA records of `host`. Without `resolvers`, uses those of /etc/resolv.conf. Never raises."""
     both = await asyncio.gather(*(_ask(host, kind, resolvers, timeout_s) for kind in ("A", "AAAA")))
     found = [one for one in both if one.addresses]
     if not found:

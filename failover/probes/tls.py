@@ -15,7 +15,7 @@ def context_for(ca_pem: str) -> ssl.SSLContext:
     try:
         return ssl.create_default_context(cadata=ca_pem)
     except ssl.SSLError as error:
-        raise ValueError(f"our CA bundle is not usable: {error}") from None
+        raise ValueError(f"the probe's CA bundle is not usable: {error}") from None
 
 
 @lru_cache(maxsize=256)

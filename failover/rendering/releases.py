@@ -50,7 +50,7 @@ def _helm(*words: str, kubeconfig: str = os.devnull, values: Mapping[str, Any] |
         output, complaint = process.communicate(json.dumps(values or {}), timeout=TIMEOUT_S)
     except subprocess.TimeoutExpired:
         process.kill()
-        raise LocalFault(f"helm {words[0]} has not ended within {TIMEOUT_S} s") from None
+        raise LocalFault(f"helm {words[0]} timed out after {TIMEOUT_S} s") from None
     except KeyboardInterrupt:
         process.communicate()
         raise

@@ -24,7 +24,7 @@ TIMEOUT_VARIABLE = "FAILOVER_RENDER_TIMEOUT"
 RETRY_S = 300.0
 """A failed or timed-out rendering is retried after this time, even if the files are unchanged."""
 FOLDERS_MAX = 1000
-"""Renderings that are kept; the oldest goes first."""
+"""The maximum number of cached results. The oldest is evicted first."""
 
 _CHANGED = Rendered(failure="changed while it was rendered: try again")
 
@@ -136,27 +136,29 @@ def _run(command: list[str], order: RenderOrder, timezone: str, stop: Event) -> 
     name, timeout_s = f"`{Path(command[0]).name} {command[1]}`", _timeout_s()
     if timeout_s is None:
         return Rendered(
-            failure=f"is not rendered: set {TIMEOUT_VARIABLE} to a number of seconds, or unset it"
+            failure=f"cannot be rendered because the timeout is invalid: set {TIMEOUT_VARIABLE} to a number of seconds, or unset it"
         ), False
     try:
         ran = programs.run(command, order.folder, environment_of(timezone), timeout_s=timeout_s, stop=stop)
     except OSError as error:
-        return Rendered(failure=f"{command[0]} cannot be started ({error.strerror}): install it anew"), False
+        return Rendered(failure=f"{command[0]} cannot be started ({error.strerror}): reinstall it"), False
     if ran.ending is ExitCause.TOO_MUCH:
         limit = programs.OUTPUT_BYTES_MAX >> 20
         return Rendered(
-            failure=f"{name} printed more than {limit} MiB and was ended: look for a loop, or split the application"
+            failure=f"{name} printed more than {limit} MiB and was killed: look for a loop in the templates, or split the application"
         ), True
     if ran.ending is not ExitCause.EXITED:
-        remedy = f"run it by hand to see why, or give it more seconds in {TIMEOUT_VARIABLE}"
-        return Rendered(failure=f"{name} did not end within {timeout_s:g} s and was ended: {remedy}"), False
+        remedy = f"run it by hand to see why, or set a longer timeout (in seconds) in {TIMEOUT_VARIABLE}"
+        return Rendered(
+            failure=f"{name} did not finish within {timeout_s:g} s and was killed: {remedy}"
+        ), False
     if ran.code:
         return _failed(name, ran, order), False
     try:
         return Rendered(text=ran.output.decode()), True
     except UnicodeDecodeError:
         return Rendered(
-            failure=f"{name} printed bytes that are no UTF-8: save the files as UTF-8, and encode binary ones"
+            failure=f"{name} printed invalid UTF-8: save the files as UTF-8, and encode binary files"
         ), True
 
 
@@ -170,17 +172,19 @@ def _failed(name: str, ran: programs.Ran, order: RenderOrder) -> Rendered:
         )
     if "unknown flag: --skip-schema-validation" in complaint:
         return Rendered(
-            failure="has a schema that refers to other places, and rendering uses no network. Only Helm 3.16 or newer "
-            "can leave such a schema out: install it where failover runs"
+            failure="has a values schema with external references, and rendering uses no network. Only Helm 3.16 "
+            "or newer can skip schema validation: install it where failover runs"
         )
     if "out of memory" in complaint or "cannot allocate memory" in complaint:
-        return Rendered(failure=f"{name} ran out of memory: look for a loop, or split the application")
-    ended = f"was ended by signal {-ran.code}" if ran.code < 0 else f"fails with exit code {ran.code}"
+        return Rendered(
+            failure=f"{name} ran out of memory: look for a loop in the templates, or split the application"
+        )
+    ended = f"was killed by signal {-ran.code}" if ran.code < 0 else f"fails with exit code {ran.code}"
     return Rendered(failure=f"{name} {ended} (run it by hand to see more)", complaint=complaint)
 
 
 def _timeout_s() -> float | None:
-    """None where the variable holds no number of seconds."""
+    """Returns the rendering timeout, or None if the environment variable is not a positive number of seconds."""
     try:
         seconds = float((os.environ.get(TIMEOUT_VARIABLE) or str(TIMEOUT_S)).removesuffix("s"))
     except ValueError:

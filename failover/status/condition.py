@@ -74,7 +74,7 @@ class Condition:
         return kind_of(self.code)
 
     def row(self) -> dict[str, Any]:
-        """Its JSON form."""
+        """Returns the condition in its JSON form."""
         return {
             "code": self.code,
             "subject": self.subject,

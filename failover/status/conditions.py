@@ -1,4 +1,4 @@
-"""Collects all conditions of a status document, merges duplicates, and downgrades "echoes": conditions that only repeat another."""
+"""Collects all conditions of a status document, merges duplicates, and downgrades conditions that only repeat another."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace

@@ -7,9 +7,11 @@ def role_text(database: DatabaseRow, member: MemberRow) -> str:
     if member["deposed"]:
         return f"old writer, {'WRITES' if member['role'] == 'writer' else member['role']}"
     if member["cluster"] == database["writer"] and member["role"] != "writer":
-        return "writer, as named" if database["writes"] is None else f"last writer, {member['role']}"
+        return "writer, not verified" if database["writes"] is None else f"last writer, {member['role']}"
     return (
-        "copy, not seen to follow" if member["role"] == "copy" and not member["follows"] else member["role"]
+        "standby, not seen to replicate"
+        if member["role"] == "copy" and not member["follows"]
+        else member["role"]
     )
 
 

@@ -53,7 +53,7 @@ class ControllerRow(TypedDict):
 
 
 class Fences(TypedDict):
-    """After a detach: the targets whose fence is not raised yet."""
+    """After `store detach`: the clusters and DNS zones whose fence does not have the new epoch yet."""
 
     raising: list[str]
     unreached: list[str]

@@ -1,4 +1,4 @@
-"""Formats drills and `rto` and `rpo` objectives ("promises") for `failover status` and the live page."""
+"""Formats drills and `rto` and `rpo` objectives for `failover status` and the live page."""
 
 from failover.status.drill_rows import DrillRow, ObjectiveRow
 from failover.status.times import ago
