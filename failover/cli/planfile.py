@@ -31,7 +31,9 @@ def read_plan(path: Path) -> dict[str, Any]:
     except (ValueError, RecursionError) as error:
         raise Stop(exit_codes.USAGE, f"{path} is not a plan: {error}") from None
     if not isinstance(found, dict) or not {"digest", *PARTS} <= set(found):
-        raise Stop(exit_codes.USAGE, f"{path} is not a plan that `failover plan --out` of this version wrote")
+        raise Stop(
+            exit_codes.USAGE, f"{path} is not a plan file written by this version of `failover plan --out`"
+        )
     parts = {key: found[key] for key in PARTS}
     if found["digest"] != _digest(parts) or found["hash"] != _hash_of(found["plan"], path):
         raise Stop(
@@ -43,14 +45,14 @@ def read_plan(path: Path) -> dict[str, Any]:
 
 
 def _hash_of(plan: Any, path: Path) -> str:
-    """The hash of the plan that the file holds, worked out anew."""
+    """Recompute the hash of the plan in the file."""
     from failover.model.codec import DecodeError, from_plain
     from failover.model.plan import Plan
 
     try:
         decoded: Plan = from_plain(Plan, plan)
     except DecodeError as error:
-        raise Stop(exit_codes.USAGE, f"{path} is not a plan of this version: {error}") from None
+        raise Stop(exit_codes.USAGE, f"{path} is not a plan that this version can read: {error}") from None
     return decoded.hash
 
 

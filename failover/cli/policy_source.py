@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InForce:
-    """As `api_answers.PolicyInForce`. `key`: empty for a user who may not push."""
+    """The controller's active policy, decoded from `api_answers.PolicyInForce`. `key`: empty for a user who may not push."""
 
     revision: int
     takes_pushes: bool
@@ -37,7 +37,7 @@ class InForce:
 
 @cache
 def fetch_policy(place: Place, revision: int = 0) -> InForce:
-    """Raises Stop."""
+    """Fetch the active policy, or the given revision, from the controller. Raises Stop."""
     from failover.model.codec import DecodeError, from_plain
     from failover.policy.bundle import Bundle
 
@@ -61,7 +61,7 @@ def fetch_policy(place: Place, revision: int = 0) -> InForce:
 
 
 def policy_of(place: Place) -> "LoadResult":
-    """The policy in force. Raises PolicyError, Stop."""
+    """Load the active policy. Raises PolicyError, Stop."""
     from failover.controller.policies.stored_policy import noted_confinement, stored_policy
     from failover.policy import load
     from failover.policy.confinement import load_bundle
@@ -75,14 +75,15 @@ def policy_of(place: Place) -> "LoadResult":
 
 
 def written_policy(place: Place, *, with_teams: bool = True, **options: Any) -> "LoadResult":
-    """The folder, rendered; without one, the pushed policy. `options`: of `load_rendered`. Raises PolicyError, Stop.
+    """Load and render the local policy folder, or the pushed policy if there is no folder. Raises PolicyError, Stop.
 
-    An application whose folder of manifests is not here keeps those that were pushed. `with_teams` adds the teams' pushes.
+    An application without local manifests keeps the pushed ones. `with_teams` adds the teams' pushes. `options` go to
+    `load_rendered`.
     """
     from failover.rendering import load_rendered
 
     if place.is_pushed and not place.has_folder:
-        render.print_message(f"there is no folder {place.policies}, so this is about the controller's policy")
+        render.print_message(f"there is no folder {place.policies}, so the controller's policy is used")
         return policy_of(place)
     result = load_rendered(place.policies, elsewhere=place.is_pushed, **options)
     with_teams = with_teams and bool(result.teams)
@@ -95,7 +96,7 @@ def written_policy(place: Place, *, with_teams: bool = True, **options: Any) -> 
         if one.application in result.absent
     }
     if kept:
-        render.print_message(f"{some(kept)}: no folder of manifests here, so the pushed ones stay")
+        render.print_message(f"{some(kept)}: no local folder of manifests, so the pushed manifests are kept")
     if kept or pushes:
         result = load_rendered(
             place.policies, elsewhere=True, manifests_before=kept, pushes=pushes, **options
@@ -146,7 +147,8 @@ def secrets_for(
     if fetch_policy(place).teams and is_repository(place.policies):
         if compare:
             render.print_message(
-                f"this uses the last push, and only the Secrets of {place.policies}: `failover app deploy` pushes that folder"
+                "using the last pushed manifests; only Secrets are read from "
+                f"{place.policies}. To push that folder, run `failover app deploy`"
             )
         return [] if only_warn else secret_bodies(team_push_in(place, place.policies))
     try:
@@ -155,7 +157,7 @@ def secrets_for(
         if not only_warn or place.named:
             raise
         render.print_message(
-            f"{place.policies} holds no valid policy ({error.problems[0]}). This shows the controller's."
+            f"{place.policies} holds no valid policy ({error.problems[0]}). Using the controller's policy instead."
         )
         return []
     names = list(applications or (*result.manifests, *result.manifest_problems))
@@ -165,14 +167,14 @@ def secrets_for(
         raise PolicyError(problems)
     if compare and (changed := _differing(result, place, held, names)):
         remedy = (
-            "`failover policy push` brings them there"
+            "send your changes with `failover policy push`"
             if held.takes_pushes
-            else "it follows a folder on its own machine"
+            else "the controller reads its policy from a folder on its own machine"
         )
         sentence = f"{place.policies} and the controller's policy differ for {some(changed)}: {remedy}"
         if not only_warn:
             raise Stop(exit_codes.REFUSED, f"refused, nothing was changed: {sentence}")
-        render.print_message(f"{sentence}. This shows the controller's.")
+        render.print_message(f"{sentence}. Using the controller's policy.")
         return []
     teams = {push.application for push in held.teams}
     objects = (

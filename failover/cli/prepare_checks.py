@@ -11,7 +11,7 @@ from failover.controller.diagnostics.zone_preparation import prepare_zone
 from failover.dnszones.route53.health_checks import OFF
 from failover.model import api
 
-ALWAYS_FAILS = "the one that always fails, which switches latency and failover members off"
+ALWAYS_FAILS = "a check that always fails, used to disable latency and failover routing records"
 
 
 def prepare_checks(place: Place, zone: str, *, yes: bool = False) -> dict[str, Any]:

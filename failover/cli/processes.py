@@ -57,12 +57,15 @@ def run_dashboard(
 
     host, port = listen_address(listen)
     if (certificate is None) != (key is None):
-        raise Stop(exit_codes.USAGE, "--tls-cert and --tls-key go together")
+        raise Stop(exit_codes.USAGE, "--tls-cert and --tls-key must be used together")
     admission = Login(state, read_password(password_file) if password_file else "")
     guarded = login or password_file is not None or bool(admission.users())
     login = login or password_file is not None or not is_loopback(host)
     if not is_loopback(host) and not (certificate and guarded):
-        sentence = f"{host} is no loopback address: others could read the page, so it needs --tls-cert, --tls-key and --password-file"
+        sentence = (
+            f"{host} is not a loopback address: others could read the page, so it "
+            "needs --tls-cert, --tls-key and --password-file"
+        )
         raise Stop(exit_codes.USAGE, f"{sentence}, or users in the policy instead of the password")
     served = ServedCertificate(certificate, key) if certificate and key else None
     app = dashboard_app(state, admission if login else None)
@@ -94,7 +97,7 @@ def run_vantage(
 
     for url in controllers:
         if not url.startswith("https://"):
-            raise Stop(exit_codes.USAGE, f"{url}: a vantage speaks https only")
+            raise Stop(exit_codes.USAGE, f"{url}: a vantage requires an https:// controller URL")
     process = Vantage(
         name=name,
         controllers=controllers,
@@ -117,7 +120,7 @@ def run_heartbeat(
 
     for url in controllers:
         if not url.startswith("https://"):
-            raise Stop(exit_codes.USAGE, f"{url}: heartbeats go by https only")
+            raise Stop(exit_codes.USAGE, f"{url}: heartbeats require an https:// controller URL")
     process = HeartbeatSender(
         cluster=cluster,
         controllers=controllers,

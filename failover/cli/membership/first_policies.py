@@ -31,33 +31,35 @@ from failover.model.text import one_line, some
 RunningWorkloads = Mapping[WorkloadRef, Mapping[str, Running]]
 """Each workload, by the clusters that have it."""
 
-FLEET = """\
-# Written by `failover init`. Every field: docs/reference/policy.md
-apiVersion: failover/v1alpha1
-kind: Fleet
-metadata:
-  name: {name}           # marks our DNS records: two installations must not share it
-spec:
-  # profile: fast        # an outage is seen in seconds instead of tens of seconds, with more false alarms
-  vantages:
-    - name: control
-      controller: true   # the controller itself
-      # Two or more addresses by which it checks its own network, outside your regions:
-      # references: [{{name: resolver-one, address: 192.0.2.1}}, {{name: resolver-two, address: 192.0.2.2}}]
-    # Automation needs two more vantages, in other places. `failover vantage-token FILE` prints the digest:
-    # - {{name: elsewhere, tokenSHA256: …}}
-"""
-APPLICATION = """\
-# Written by `failover init`: these run in several clusters.
-apiVersion: failover/v1alpha1
-kind: Application
-metadata: {metadata}
-spec:
-  mode: recommend        # show what automation would do; then approve, then auto
-  onShortage: partial    # too little room elsewhere: move what fits (or hold: move nothing)
-  # dns: [{{name: {name}.example.com, zone: …, type: A, ttl: 60s}}]   # the name that clients use; needs a DNSZone
-  together: true         # a cluster runs all of these or none: a Service reaches only pods of its own cluster
-"""
+FLEET = (
+    "# Written by `failover init`. Every field: docs/reference/policy.md\n"
+    "apiVersion: failover/v1alpha1\n"
+    "kind: Fleet\n"
+    "metadata:\n"
+    "  name: {name}           # marks the DNS records that failover manages: must be unique per installation\n"
+    "spec:\n"
+    "  # profile: fast        # an outage is seen in seconds instead of tens of seconds, with more false alarms\n"
+    "  vantages:\n"
+    "    - name: control\n"
+    "      controller: true   # the controller itself\n"
+    "      # Two or more addresses outside your regions, which the vantage uses to test its own network:\n"
+    "      # references: [{{name: resolver-one, address: 192.0.2.1}}, {{name: resolver-two, address: 192.0.2.2}}]\n"
+    "    # Automation needs two more vantages, in other places. `failover vantage-token FILE` prints the digest:\n"
+    "    # - {{name: elsewhere, tokenSHA256: …}}\n"
+)
+APPLICATION = (
+    "# Written by `failover init`: these workloads run in several clusters.\n"
+    "apiVersion: failover/v1alpha1\n"
+    "kind: Application\n"
+    "metadata: {metadata}\n"
+    "spec:\n"
+    "  mode: recommend        # show what automation would do; later change to approve, then auto\n"
+    "  onShortage: partial    # if other clusters lack capacity: move what fits (or hold: move nothing)\n"
+    "  # dns: [{{name: {name}.example.com, zone: …, type: A, ttl: 60s}}]   # the name that clients use; needs a "
+    "DNSZone\n"
+    "  together: true         # a cluster runs all of these or none: a Service reaches only pods of its own "
+    "cluster\n"
+)
 EXAMPLE = """\
 apiVersion: failover/v1alpha1
 kind: Application
@@ -68,43 +70,45 @@ spec:
   manifests: {name}/         # a folder beside this file, with plain Kubernetes YAML
   placement: [{{domain: fleet}}]   # every cluster, also those that join later
 """
-NGINX = """\
-apiVersion: v1
-kind: Namespace
-metadata: {{name: {name}}}
----
-apiVersion: apps/v1
-kind: ReplicaSet
-metadata: {{name: nginx, namespace: {name}}}
-spec:
-  replicas: 9              # over all clusters
-  selector: {{matchLabels: {{app: nginx}}}}
-  template:
-    metadata: {{labels: {{app: nginx}}}}
-    spec:
-      containers:
-        - name: nginx
-          image: nginx:1.29
-          resources: {{requests: {{cpu: 100m, memory: 64Mi}}}}
----
-apiVersion: v1
-kind: Service
-metadata: {{name: nginx, namespace: {name}}}
-spec:
-  type: LoadBalancer       # each cluster gives it a way in: failover join CONTEXT --endpoint service/{name}/nginx
-  selector: {{app: nginx}}
-  ports: [{{port: 8080, targetPort: 80}}]
-"""
+NGINX = (
+    "apiVersion: v1\n"
+    "kind: Namespace\n"
+    "metadata: {{name: {name}}}\n"
+    "---\n"
+    "apiVersion: apps/v1\n"
+    "kind: ReplicaSet\n"
+    "metadata: {{name: nginx, namespace: {name}}}\n"
+    "spec:\n"
+    "  replicas: 9              # over all clusters\n"
+    "  selector: {{matchLabels: {{app: nginx}}}}\n"
+    "  template:\n"
+    "    metadata: {{labels: {{app: nginx}}}}\n"
+    "    spec:\n"
+    "      containers:\n"
+    "        - name: nginx\n"
+    "          image: nginx:1.29\n"
+    "          resources: {{requests: {{cpu: 100m, memory: 64Mi}}}}\n"
+    "---\n"
+    "apiVersion: v1\n"
+    "kind: Service\n"
+    "metadata: {{name: nginx, namespace: {name}}}\n"
+    "spec:\n"
+    "  type: LoadBalancer       # to use it as a cluster's endpoint: failover join CONTEXT --endpoint "
+    "service/{name}/nginx\n"
+    "  selector: {{app: nginx}}\n"
+    "  ports: [{{port: 8080, targetPort: 80}}]\n"
+)
 
 
 def init(place: Place, contexts: list[str], wanted: Joining, *, fleet: str, example: str) -> None:
-    """Write the policies, and make the clusters members. Raises Stop where there are policies already."""
+    """Write the first policy files and join the clusters. Raises Stop if the folder is not empty."""
     folder = place.policies
     if folder.is_file():
-        raise Stop(exit_codes.USAGE, f"{folder} is a file: name a folder by --policies")
+        raise Stop(exit_codes.USAGE, f"{folder} is a file: pass a folder to --policies")
     if folder.exists() and any(folder.iterdir()):
         raise Stop(
-            exit_codes.USAGE, f"{folder} is not empty: `failover join CONTEXT` adds clusters to a fleet"
+            exit_codes.USAGE,
+            f"{folder} is not empty: to add a cluster to an existing fleet, run `failover join CONTEXT`",
         )
     folder.mkdir(parents=True, exist_ok=True)
     name = fleet or re.sub(r"[^a-z0-9]+", "-", socket.gethostname().lower()).strip("-")[:40] or "fleet"
@@ -127,12 +131,17 @@ def init(place: Place, contexts: list[str], wanted: Joining, *, fleet: str, exam
     if found:
         join(place, contexts, replace(wanted, quiet=True))  # it grants what these applications need
     render.line(
-        f"\n{folder} holds the policies{'' if fleet else f' of fleet {name}, named after this machine (--fleet names another)'}. Next:"
+        "\n"
+        f"{folder} holds the "
+        f"policies{'' if fleet else f' of fleet {name}, named after this machine (--fleet sets a different name)'}. "
+        "Next:"
     )
     render.line(f"  failover deploy {example}" if example else "  failover validate")
     render.line("  failover run        # on this machine; `failover install` runs it in the clusters")
     if found:
-        render.paragraph(f"Applications that run in several clusters: {', '.join(found)}. Look at {folder}.")
+        render.paragraph(
+            f"Applications that run in several clusters: {', '.join(found)}. Review their files in {folder}."
+        )
     _tell_of_probes(found)
     _tell_of_infrastructure(left_out)
 
@@ -168,7 +177,7 @@ def _survey(contexts: list[str], wanted: Joining) -> tuple[RunningWorkloads, Rou
             for one in running:
                 places[one.ref][name_of(context)] = one
         except TargetError as error:
-            sentence = f"the clusters are members, but no application was written: {error}; see docs/reference/policy.md"
+            sentence = f"the clusters have joined, but no application was written: {error}; see docs/reference/policy.md"
             raise Stop(exit_codes.ERROR, sentence) from None
     return {ref: places[ref] for ref in sorted(places, key=str) if len(places[ref]) > 1}, routes
 
@@ -257,10 +266,10 @@ def _flow(value: object) -> str:
 def _tell_of_probes(proposals: Mapping[str, ProposedProbe]) -> None:
     if passing := [name for name, one in proposals.items() if one.passes]:
         render.paragraph(
-            f"These got a `probe`, which passed in every cluster that runs them: {', '.join(passing)}."
+            f"These applications got a `probe`, which passed in every cluster that runs them: {', '.join(passing)}."
         )
     if len(passing) < len(proposals):
-        render.paragraph("These got no `probe`. A comment in each file has the details:")
+        render.paragraph("These applications got no `probe`. A comment in each file has the details:")
     for name, one in proposals.items():
         if not one.passes:
             render.paragraph(f"{name}: {one_line(one.findings[0])}", indent="  ")
@@ -272,7 +281,8 @@ def _tell_of_infrastructure(left_out: Mapping[WorkloadRef, str]) -> None:
         names[ref.namespace, why].append(ref.name)
     if names:
         render.paragraph(
-            "These belong to their clusters, so no application has them and nothing moves or stops them:"
+            "These workloads are cluster infrastructure. They were not added to an "
+            "application, so failover never moves or stops them:"
         )
     for (namespace, why), found in sorted(names.items()):
         render.paragraph(f"{namespace}: {some(found)} ({why})", indent="  ")

@@ -37,9 +37,10 @@ class FleetState:
 def read_fleet_state(
     place: Place, policy: Policy | None, *, installed: bool, again: bool, named_state: bool
 ) -> FleetState:
-    """`installed`: this machine has installed the controllers. `again`: a member joins again. Raises Stop.
+    """Read the fleet's state from the local store or from the controllers. Raises Stop.
 
-    `named_state`: --state was given, so a store there comes before the client file.
+    `installed`: this machine installed the controllers. `again`: a cluster is rejoining.
+    `named_state`: --state was given, so a store there takes precedence over the client file.
     """
     is_local = not installed and named_state and has_store(place.state)
     store = place if policy is None or is_local else replace(place, remote=_controllers_of(policy.fleet.name))
@@ -51,7 +52,8 @@ def read_fleet_state(
         if installed and again:
             raise Stop(
                 stop.code,
-                f"only the controllers know which rights deployed objects need: {stop.sentence}\n  If they are gone for good: `failover uninstall --with-data`",
+                f"cannot ask the controllers which permissions the deployed objects need: {stop.sentence}\n"
+                "  If the controllers are permanently gone, run `failover uninstall --with-data`",
             ) from None
         render.print_message(f"joining without the controllers: {stop.sentence}")
         state = _read(place, policy) if has_store(place.state) else FleetState(store=store)

@@ -79,7 +79,7 @@ def plan_grants(place: Place, answer: GrantRow, kubeconfig: str, *, previous: bo
     found = _in_each(targets, _addition)
     if problems := [one for one in found if isinstance(one, TargetError)]:
         raise Stop(
-            exit_codes.ERROR, _listed("the rights cannot be granted, and nothing was changed", problems)
+            exit_codes.ERROR, _listed("the permissions cannot be granted, and nothing was changed", problems)
         )
     return {target: one for target, one in zip(targets, found, strict=True) if isinstance(one, MissingGrant)}
 
@@ -88,12 +88,12 @@ async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
     """Plan one cluster's grant. Raises TargetError if the context reaches the wrong cluster or the user may not grant it."""
     if await cluster.uid() != target.uid:
         why = (
-            "reaches another cluster"
+            "points to a different cluster"
             if target.uid
-            else "may reach another cluster, since failover could never read this one"
+            else "may point to a different cluster (failover has never read this cluster's identity)"
         )
         raise LocalFault(
-            f"your context {why}: `failover join CONTEXT --name {target.name}` grants the rights as well"
+            f"your context {why}. To grant the permissions, run `failover join CONTEXT --name {target.name}` instead"
         )
     objects = [objects_at(one, target.name) for one in target.applications]
     plurals = await served_plurals(cluster.discovery, (item for each in objects for item in each))
@@ -109,8 +109,8 @@ async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
         )
     if lacking := await lacking_to_add(cluster, addition):
         raise LocalFault(
-            f"you may not {in_words(lacking)[0]}. Let an administrator type this command; or `failover join "
-            f"{target.context} --name {target.name}` writes a file for one to apply"
+            f"you may not {in_words(lacking)[0]}. Ask an administrator to run this command, or run `failover join "
+            f"{target.context} --name {target.name}` to write a file that an administrator can apply"
         )
     return addition
 
@@ -123,7 +123,7 @@ def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) 
         clusters.setdefault((one.rights, created), []).append(target.name)
     lines = []
     for (rights, created), names in clusters.items():
-        lines.append(("", f"failover gets these rights in {', '.join(names)}:"))
+        lines.append(("", f"failover gets these permissions in {', '.join(names)}:"))
         for namespace, words in by_namespace(rights, named_max=None).items():
             first = ", which is created first" if namespace in created else ""
             lines.append(
@@ -149,17 +149,18 @@ def make_grants(grants: Grants) -> None:
     found = _in_each(list(grants), lambda cluster, target: add(cluster, grants[target]))
     done = [target.name for target, one in zip(grants, found, strict=True) if one is None]
     if done:
-        render.print_message(f"the rights were granted in {', '.join(done)}")
+        render.print_message(f"the permissions were granted in {', '.join(done)}")
     if problems := [one for one in found if one is not None]:
         raise Stop(
-            exit_codes.ERROR, _listed("nothing was deployed, because not all rights were granted", problems)
+            exit_codes.ERROR,
+            _listed("nothing was deployed, because not all permissions were granted", problems),
         )
 
 
 def _in_each(
     targets: Sequence[GrantTarget], work: Callable[[OwnedCluster, GrantTarget], Awaitable[T]]
 ) -> list[T | TargetError]:
-    """The result or the error of the same work in each cluster, a few at a time."""
+    """Run `work` in each cluster, a few at a time, and return each result or error."""
 
     async def in_one(target: GrantTarget) -> T | TargetError:
         try:
@@ -175,11 +176,11 @@ def _in_each(
 
 
 def _open(target: GrantTarget) -> OwnedCluster:
-    """Raises LocalFault."""
+    """Open the cluster with the user's kubeconfig. Raises LocalFault if no context is known for it."""
     if not target.context:
         raise LocalFault(
-            f"no context of {target.kubeconfig} is known to reach it; name another kubeconfig by --kubeconfig, or use "
-            f"`failover join CONTEXT --name {target.name}`"
+            f"found no context for this cluster in {target.kubeconfig}; pass another kubeconfig with "
+            f"--kubeconfig, or use `failover join CONTEXT --name {target.name}`"
         )
     return OwnedCluster(
         replace(owners_config(target.kubeconfig, target.context), name=target.name), SystemClock()

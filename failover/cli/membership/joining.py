@@ -51,14 +51,17 @@ OWN_MACHINES = "own-machines"
 def join(place: Place, contexts: list[str], wanted: Joining) -> None:
     """Join the clusters one at a time. Raises Stop at the first failure."""
     if place.policies.is_file():
-        raise Stop(exit_codes.USAGE, f"{place.policies} is one file: `join` writes a file for each cluster")
+        raise Stop(
+            exit_codes.USAGE,
+            f"{place.policies} is one file, but `join` requires a folder: it writes a file for each cluster",
+        )
     if not place.policies.is_dir():
         raise Stop(
             exit_codes.USAGE,
-            f"there are no policies in {place.policies}: `failover init CONTEXT` begins a fleet",
+            f"there are no policies in {place.policies}: create a fleet with `failover init CONTEXT`",
         )
     if len(contexts) > 1 and wanted.name:
-        raise Stop(exit_codes.USAGE, "--name is for one cluster")
+        raise Stop(exit_codes.USAGE, "--name can only be used when joining a single cluster")
     policy = _policy(place)
     record = read_record(place.state, policy.fleet.name) if policy else None
     members = {str(one.name) for one in policy.fleet.clusters} if policy else set()
@@ -84,8 +87,9 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
         except MissingRight as error:
             raise Stop(
                 exit_codes.ERROR,
-                f"{error}\n  This takes an administrator of the cluster: let one type the same command, or do it by hand "
-                "(docs/guides/installation-by-hand.md, step 3).",
+                f"{error}\n"
+                "  This requires an administrator of the cluster. Ask one to run the same command, or do it "
+                "by hand (docs/guides/installation-by-hand.md, step 3).",
             ) from None
         except (TargetError, ValueError) as error:
             raise Stop(exit_codes.ERROR, f"{context} cannot join: {error}") from None
@@ -96,19 +100,22 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
         render.paragraph(next_install(fleet.store, record, contexts))
     elif fleet.store.remote is not None and not wanted.quiet:
         render.paragraph(
-            "Rights hold at once. A new cluster, endpoint or kubeconfig reaches the controllers by `failover install`, with their contexts. "
-            "If they were installed by hand, copy the kubeconfig to them, then `failover policy push`."
+            "Permissions take effect immediately. To send a new cluster, endpoint or kubeconfig to the "
+            "controllers, run `failover install` with the contexts of their clusters. If they were installed by "
+            "hand, copy the kubeconfig to them, then run `failover policy push`."
         )
 
 
 def name_of(context: str) -> str:
-    """A cluster's name from that of a context, such as `arn:aws:eks:eu-west-1:1:cluster/prod` or `gke_project_zone_prod`."""
+    """Derive a cluster name from a context name, such as `arn:aws:eks:eu-west-1:1:cluster/prod` or `gke_project_zone_prod`."""
     last = context.rpartition("/")[2]
     if last.startswith("gke_"):
         last = last.rpartition("_")[2]
     found = re.sub(r"[^a-z0-9.-]+", "-", last.lower()).strip("-.")[:63]
     if not re.match(NAME_PATTERN, found):
-        raise Stop(exit_codes.USAGE, f"{context!r} gives no name for the cluster; add --name NAME")
+        raise Stop(
+            exit_codes.USAGE, f"cannot derive a cluster name from the context {context!r}; add --name NAME"
+        )
     return found
 
 
@@ -140,7 +147,9 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
         way_in = await way_in_of(cluster, wanted.endpoint)
         file = member.place.policies / f"cluster-{name}.yaml"
         if wanted.responder and way_in is None and "endpoint" not in _said(file):
-            raise LocalFault("first say how clients reach it; add --endpoint")
+            raise LocalFault(
+                "--responder requires the address at which clients reach the cluster; add --endpoint"
+            )
         responder, refused = None, None
         try:
             responder = await responder_of(cluster) if wanted.responder else None
@@ -179,12 +188,14 @@ def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
     name = ClusterName(member.name)
     if held := [one.application for one in member.fleet.deployed.held(name)]:
         raise LocalFault(
-            f"a witness runs no application, and {name} holds objects of {some(held)}. Take it out of their placements, "
-            "then `failover prune`"
+            f"a witness cannot run applications, but {name} holds objects of {some(held)}. Remove "
+            "the cluster from their placements, then run `failover prune`"
         )
     before = load(member.place.policies, elsewhere=True, vantages_follow=True)
     if placed := [one.name for one in before.policy.applications if name in one.clusters]:
-        member.news.append(f"It leaves the placement of {some(placed)}. What runs there goes on, unwatched.")
+        member.news.append(
+            f"The cluster leaves the placement of {some(placed)}. Workloads there keep running, but are no longer monitored."
+        )
     return witnesses_set(before, (*before.policy.fleet.witnesses, name))
 
 
@@ -196,8 +207,8 @@ def _check_identity(context: str, name: str, found: NodeLocation, known: Mapping
         )
     if name in known and known[name] != found.uid:
         raise LocalFault(
-            f"{name} is another cluster. If this is a second one of that name, add `--name`. Only if {name} was rebuilt: "
-            f"`failover unjoin {name} --gone`, then join again"
+            f"a different cluster has already joined as {name}. To join this cluster under another name, add "
+            f"`--name`. Only if {name} was rebuilt: `failover unjoin {name} --gone`, then join again"
         )
 
 
@@ -216,9 +227,9 @@ def _document(
     region = wanted.region or said.get("region") or _as_name(found.region)
     if not region:
         why = (
-            "you may not read its nodes, which may name"
+            "you may not read its nodes, whose labels might show"
             if found.nodes is None
-            else "no label of its nodes names"
+            else "its nodes have no label that shows"
         )
         raise LocalFault(f"{why} its region; add --region NAME")
     spec: dict[str, Any] = {
@@ -238,7 +249,7 @@ def _document(
 
 
 def _add_way_in(spec: dict[str, Any], way_in: WayIn | None, responder: WayIn | None) -> None:
-    """Say how clients reach the cluster, and where probes go: to the responder, if there is one."""
+    """Set the endpoint and the probe in a cluster's `spec`. Probes go to the responder, if there is one."""
     if way_in is not None:
         given = {"ipv4": list(way_in.ipv4), "ipv6": list(way_in.ipv6), "hostname": way_in.hostname}
         spec["endpoint"] = {key: value for key, value in given.items() if value}
@@ -252,7 +263,7 @@ def _add_way_in(spec: dict[str, Any], way_in: WayIn | None, responder: WayIn | N
 
 
 def _probe_of(way_in: WayIn, said: dict[str, Any]) -> dict[str, Any]:
-    """The probe of an endpoint. A probe that a person has written stays, and so does another address."""
+    """Return the endpoint's probe. A handwritten probe only gets the new port; one with its own address is unchanged."""
     if "address" in said:
         return said
     return connection_probe(way_in) if is_ours(said) else {**said, "port": way_in.port}
@@ -291,7 +302,7 @@ def _as_name(text: str) -> str:
 def _written(
     member: JoiningCluster, file: Path, document: Mapping[str, Any], growth: Growth | None = None
 ) -> LoadResult:
-    """Write the document if it says something new, and load the policies with it. Raises Stop, and restores the file, if they are invalid."""
+    """Write the document if it changed, and reload the policies. If they are invalid, restore the file and raise Stop."""
     before = file.read_bytes() if file.exists() else None
     old = (before or b"").decode("utf-8")
     if (text := document_text(old, document, growth)) != old:
@@ -323,12 +334,13 @@ def _tell(member: JoiningCluster, joined: Joined) -> None:
     render.line(f"{member.name} is a member: {spec['provider']}, region {spec['region']}{nodes}")
     if member.name in joined.result.policy.fleet.witnesses:
         render.paragraph(
-            "It is a witness: no application runs there. Name it in `failover install`, and it gets a controller.",
+            "The cluster is a witness: no application runs there. To run a controller "
+            "there, pass its context to `failover install`.",
             indent="  ",
         )
     elif not spec.get("endpoint"):
         render.paragraph(
-            f"It has no endpoint yet, so only `failover deploy` brings replicas there. Once clients can reach it: "
+            "The cluster has no endpoint yet, so only `failover deploy` places replicas there. Once clients can reach it: "
             f"`failover join {context} --endpoint service/{joined.ingress or 'NAMESPACE/NAME'}`",
             indent="  ",
         )
@@ -345,24 +357,31 @@ def _tell_of_silence(
     context: str, spec: Mapping[str, Any], behind: str, probed: ProbeResult | None = None
 ) -> None:
     """Warn of a probe that does not pass, or that will not without replicas. `behind`: the application at the endpoint, "" for none."""
-    responder = f"If no ingress controller answers there, `failover join {context} --responder` starts something small that always does."
+    responder = (
+        f"If no ingress controller answers there, `failover join {context} "
+        "--responder` starts small pods that always answer probes."
+    )
     outcome, detail = (probed.outcome, probed.detail) if probed is not None else (Outcome.OK, "")
-    looks_down = "While that is so, the cluster looks down, and gets nothing by itself."
+    looks_down = "Until the probe passes, the cluster looks down, and automation places no replicas there."
     if behind and "address" not in spec["probe"]:
         text = (
-            f"This endpoint belongs to an application ({behind}). While that has no replicas there, the cluster would look down, "
-            f"and get none by itself. {responder}"
+            f"This endpoint belongs to an application ({behind}). While that application has no replicas there, the "
+            f"cluster would look down, and automation would place no replicas there. {responder}"
         )
         text = text if outcome is Outcome.OK else f"Its probe does not pass ({outcome}: {detail}). {text}"
     elif outcome is Outcome.OK:
         return
     elif outcome is Outcome.LOCAL:
         text = (
-            f"Its probe cannot tell from here whether it serves: {detail}. Until a probe can, the cluster gets nothing by itself. "
-            "A new load balancer needs some minutes: then join it again with --endpoint."
+            f"The cluster's probe is inconclusive from this machine: {detail}. Until a probe shows that "
+            "the cluster serves traffic, automation places no replicas there. If the load balancer is "
+            "new, wait a few minutes, then join again with --endpoint."
         )
     elif outcome in (Outcome.TLS, Outcome.WRONG_ANSWER):
-        text = f"Its probe fails from here: {detail}. {looks_down} Mend its `probe`, or delete that and join it again with --endpoint."
+        text = (
+            f"Its probe fails from here: {detail}. {looks_down} Fix the cluster's `probe` "
+            "field, or delete the field and join again with --endpoint."
+        )
     else:
         more = "" if "address" in (spec.get("probe") or {}) else f" {responder}"
         text = f"Nothing answers its probe yet ({outcome}: {detail}). {looks_down}{more}"
@@ -375,18 +394,18 @@ def _of_growth(growth: Growth | None, entry: ClusterEntry, file: Path) -> Iterat
         return
     counted_on = entry.assumed_free.by_name() if entry.assumed_free is not None else {}
     if not growth.guess and any(amount > growth.free.get(name, 0) for name, amount in counted_on.items()):
-        yield f"{growth.why}. That leaves only {_amounts(growth.free)} now: lower {ASSUMED} in {file}."
+        yield f"{growth.why}. New nodes can currently add only {_amounts(growth.free)}: lower {ASSUMED} in {file}."
     elif counted_on:
         guess = (
             f" That is a guess: set {ASSUMED} in {file}."
             if growth.guess and counted_on == growth.free
             else ""
         )
-        yield f"{growth.why}. Plans count on new nodes with {_amounts(counted_on)}.{guess}"
+        yield f"{growth.why}. Plans assume that new nodes can add {_amounts(counted_on)}.{guess}"
     elif not growth.free.get("cpu"):
-        yield f"{growth.why}. That leaves no room now."
+        yield f"{growth.why}. The cluster cannot currently add capacity."
     else:
-        yield f"{growth.why}. Plans count on no new nodes: {ASSUMED} in {file} would let them."
+        yield f"{growth.why}. Plans assume no new nodes: to include them, set {ASSUMED} in {file}."
 
 
 def _amounts(free: Mapping[str, int]) -> str:
@@ -407,11 +426,14 @@ def _behind(result: LoadResult, endpoint: str) -> str:
 
 
 def next_install(store: Place, record: Record, joined: Sequence[str]) -> str:
-    """Says which `failover install` brings new members to the controllers.
+    """Explain which `failover install` command sends the new clusters to the controllers.
 
-    `store`: where the installed controllers answer. `joined`: contexts.
+    `store`: where to reach the installed controllers. `joined`: the contexts that just joined.
     """
-    sentence = f"Rights hold at once. A new cluster, endpoint or kubeconfig reaches the controllers by `{record.command}`."
+    sentence = (
+        "Permissions take effect immediately. To send a new cluster, endpoint or "
+        f"kubeconfig to the controllers, run `{record.command}`."
+    )
     with suppress(Stop):
         for name in _unread(read_status(store)) if store.remote is not None else ():
             context = noted_in(kubeconfigs(store) / f"{name}.yaml").get("context", name)
@@ -430,4 +452,4 @@ def _without(name: str, context: str, record: Record, joined: Sequence[str]) -> 
     left = [one for one in record.controllers if one != context]
     new = next((one for one in joined if one not in left), "CONTEXT")
     command = shlex.join(("failover", "install", *left, new, "--replace", name))
-    return f"That command refuses while {name} cannot be asked. If {name} is lost for good: `{command}`."
+    return f"That command is refused while {name} is unreachable. If {name} is lost for good: `{command}`."

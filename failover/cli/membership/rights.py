@@ -100,8 +100,8 @@ async def grant_rights(
     cluster, name, fleet = member.cluster, ClusterName(member.name), result.policy.fleet.name
     if found.fleet not in ("", None, fleet):
         raise LocalFault(
-            f"it belongs to the fleet {found.fleet!r}. Once it has left that one: "
-            f"`kubectl --context {member.context} delete serviceaccount --namespace failover failover`"
+            f"the cluster belongs to the fleet {found.fleet!r}. After removing it from that fleet, run `kubectl "
+            f"--context {member.context} delete serviceaccount --namespace failover failover`"
         )
     deployed, pushed = member.fleet.deployed, member.fleet.pushed
     sources = [result, _placed_in(name, pushed, result.policy)] if pushed else [result]
@@ -137,8 +137,9 @@ async def grant_rights(
     member.news += _news_of_manifests(result)
     if member.place.is_pushed:
         member.news.append(
-            f"The controllers know nothing of this yet. Copy {member.kubeconfig} into the --secrets folder of each, name it by that path in "
-            f"{member.place.policies}/cluster-{name}.yaml, then `failover policy push`."
+            f"The controllers do not have this change yet. Copy {member.kubeconfig} into the "
+            "--secrets folder of each controller, set the new path in "
+            f"{member.place.policies}/cluster-{name}.yaml, then run `failover policy push`."
         )
 
 
@@ -177,29 +178,39 @@ def _may_miss_applications(member: JoiningCluster, result: LoadResult) -> bool:
 def _news_of_manifests(result: LoadResult) -> Iterator[str]:
     for application, problems in result.manifest_problems.items():
         if application not in result.absent:
-            yield f"The manifests of {application} are broken, so only its pushed or deployed objects have their rights: {problems[0]}"
+            yield (
+                f"The manifests of {application} are broken, so permissions were granted only "
+                f"for its pushed or deployed objects: {problems[0]}"
+            )
         elif application not in result.manifests:
-            yield f"It gets no new rights for {application}, whose manifests are not in this folder."
+            yield f"No new permissions were granted for {application}, whose manifests are not in this folder."
 
 
 def _news_of(granted: Granted) -> Iterator[str]:
     for namespace in granted.missing:
-        yield f"The namespace {namespace} does not exist there. Create it, then join again: its rights were not granted."
+        yield (
+            f"The namespace {namespace} does not exist there. Create it, then join "
+            "again to grant the permissions in that namespace."
+        )
     for words in in_words(granted.removed):
-        yield f"No longer needed, and taken away: {words}."
+        yield f"Revoked permissions that are no longer needed: {words}."
 
 
 async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Policy) -> None:
-    """Makes no token for a cluster that has joined on another machine, unless its account is new or the user asks for one."""
+    """Make sure that the controller has a token for the cluster.
+
+    A cluster that was joined from another machine keeps its token, unless its account is new or the user asks for a new token.
+    """
     if member.joined_elsewhere(policy):
         if found.fleet and member.wanted.token_for_s is None:
             member.news.append(
-                "It has joined on another machine, so the controllers keep their token. `failover rotate-tokens` replaces it."
+                "This cluster was joined from another machine, so the controllers keep "
+                "their token. `failover rotate-tokens` replaces it."
             )
             return
         member.news.append(
-            f"The new token is in {member.kubeconfig}, and the policy names another file. "
-            "`failover rotate-tokens` brings installed controllers a new token."
+            f"The new token is in {member.kubeconfig}, but the policy refers to a different file. To give "
+            "installed controllers a new token, run `failover rotate-tokens`."
         )
     await _renew_token(member, found.uid)
 
@@ -213,15 +224,15 @@ async def _renew_token(member: JoiningCluster, uid: str) -> None:
         except LocalFault:
             if noted_in(member.kubeconfig):  # a person has given it other credentials
                 return
-            member.news.append("The controller's kubeconfig could not be read, and was written anew.")
+            member.news.append("The controller's kubeconfig could not be read, and was recreated.")
         else:
             if not token or not await is_refused(cluster, token):
                 if token and (ends := token_claims(token).get("exp")):
                     member.news.append(
-                        f"The controller's token ends on {_date(ends)}. `--token-for` makes a new one."
+                        f"The controller's token expires on {_date(ends)}. To create a new token, join again with `--token-for`."
                     )
                 return
-            member.news.append("It refused the controller's token, which was replaced.")
+            member.news.append("The cluster refused the controller's token, which was replaced.")
             lasting_s = lifetime_s(token)
     token = await make_token(cluster, lasting_s)
     if (
@@ -230,13 +241,15 @@ async def _renew_token(member: JoiningCluster, uid: str) -> None:
         and got_s < lasting_s - CLOCKS_APART_S
     ):
         member.news.append(
-            f"The cluster has shortened the token from {short_duration(lasting_s)} to {short_duration(got_s)}: it ends on "
-            f"{_date(token_claims(token)['exp'])}. For one that does not end, delete {member.kubeconfig} and join again without --token-for."
+            f"The cluster has shortened the token's lifetime from {short_duration(lasting_s)} to "
+            f"{short_duration(got_s)}: it expires on {_date(token_claims(token)['exp'])}. For a token that does "
+            f"not expire, delete {member.kubeconfig} and join again without --token-for."
         )
     write_private(member.kubeconfig, kubeconfig_of(cluster.config, token, uid, member.context))
     if cluster.config.proxy:
         member.news.append(
-            f"{member.kubeconfig} names your proxy. Remove its `proxy-url` if the controllers cannot use that proxy."
+            f"{member.kubeconfig} contains your proxy setting. Remove its "
+            "`proxy-url` if the controllers cannot use that proxy."
         )
 
 
@@ -247,12 +260,21 @@ def _date(seconds: float) -> str:
 def _needs_an_administrator(
     name: str, context: str, text: str, error: MissingRight, *, unknown: bool
 ) -> Stop:
-    """Write what an administrator has to apply, and say so. `unknown`: the user may not read whether another fleet has the cluster."""
-    ask = "  Ask first whether another fleet has this cluster: you may not read that.\n" if unknown else ""
+    """Write the manifest for an administrator to apply, and return an error with instructions.
+
+    `unknown`: the user lacks permission to check whether the cluster belongs to another fleet.
+    """
+    ask = (
+        "  Ask first whether this cluster belongs to another fleet: you lack the permission to check.\n"
+        if unknown
+        else ""
+    )
     file = Path(f"failover-rights-{name}.yaml")
     write_whole(file, text)
     return Stop(
         exit_codes.ERROR,
-        f"{context} does not let you grant rights: {error}\n{ask}  An administrator of the cluster can, by this file:\n"
-        f"    kubectl --context {context} apply --server-side --force-conflicts -f {file}\n  Then type the same command again.",
+        f"{context} does not let you grant permissions: {error}\n"
+        f"{ask}  An administrator of the cluster can grant them by applying this file:\n"
+        f"    kubectl --context {context} apply --server-side --force-conflicts -f {file}\n"
+        "  Then type the same command again.",
     )

@@ -31,7 +31,7 @@ from failover.policy import load
 from failover.store.errors import NoStore
 
 WITHIN_S = 180.0
-AGAIN = "Until the same command has ended, the controllers may be unable to use that cluster."
+AGAIN = "Run the same command again. Until it completes, the controllers may be unable to use that cluster."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,7 +47,7 @@ class Holder:
 def rotate_tokens(
     place: Place, contexts: Sequence[str], kubeconfig: str, *, overrides: Sequence[str], yes: bool
 ) -> None:
-    """Raises Stop, PolicyError."""
+    """Replace the tokens of the given clusters, or of all clusters, after a confirmation. Raises Stop, PolicyError."""
     incidents.check_overrides(overrides)
     policy = load(place.policies, elsewhere=True).policy
     with ExitStack() as stack:
@@ -95,8 +95,9 @@ class _Sites:
         except TargetError as error:
             raise Stop(
                 exit_codes.ERROR,
-                f"{context} cannot be asked, and nothing was changed: {error}\n  The command needs the cluster of every controller. "
-                "Name the contexts if yours have other names, or to leave out a cluster that has no controller.",
+                f"cannot query {context}, and nothing was changed: {error}\n"
+                "  The command needs access to every cluster that runs a controller. Pass the contexts as "
+                "arguments if yours have other names, or to leave out a cluster that has no controller.",
             ) from None
         return self._by_name.setdefault(site.name, site)
 
@@ -127,13 +128,16 @@ def _refuse_in_an_incident(place: Place, overrides: Sequence[str]) -> None:
     with suppress(Stop, NoStore):
         found = [one for one in incidents.incidents(read_status(place)) if one[0] not in overrides]
     if found:
-        raise incidents.refusal(found, "This would keep the controllers from each cluster for some seconds")
+        raise incidents.refusal(
+            found, "This would lock the controllers out of each cluster for a few seconds"
+        )
 
 
 def _show_plan(holders: Sequence[Holder], controllers: Sequence[Site]) -> None:
     render.paragraph(
-        f"In {', '.join(one.site.name for one in holders)}, the service account failover is created anew. That revokes every token "
-        "that it ever had. Each cluster is out of the controllers' reach for some seconds, one after the other."
+        f"In {', '.join((one.site.name for one in holders))}, the service account failover will be "
+        "recreated. That revokes every token that it ever had. The controllers lose access to each "
+        "cluster for a few seconds, one cluster at a time."
     )
     render.paragraph(
         f"The controllers in {some([one.name for one in controllers])} get the new tokens, without a restart."
@@ -165,7 +169,7 @@ def _rotate(holder: Holder, controllers: Sequence[Site], remote: Place | None, f
 
 def _still_taken(site: Site, token: str) -> Iterator[str]:
     if not wait(is_answered_with_401(site.cluster, token)):
-        yield f"{site.name} still takes the old token"
+        yield f"{site.name} still accepts the old token"
 
 
 def _unusable(remote: Place, cluster: str) -> Iterator[str]:
