@@ -88,7 +88,9 @@ class TeamCommands:
             )
             if not repeated and request.base != last.number:
                 now = last.history[-1] if last.history else "no revision"
-                sentence = f"another push came between: {name} now has {now}. Review the new difference"
+                sentence = (
+                    f"another push was accepted in the meantime: {name} now has {now}. Review the new diff"
+                )
                 raise Refused([Refusal(code="stale-policy", sentence=sentence)])
             secrets = () if repeated else await self._store(request, last, caller)
             await context.releases.read_files()
@@ -132,8 +134,8 @@ class TeamCommands:
         await context.releases.read_files()
         if not isinstance(source, StoredPolicySource) or source.bundle is None or source.result is None:
             raise UsageError(
-                "team pushes need the policy in the store, and this controller follows a folder: a full administrator "
-                "must run `failover policy push` first (docs/guides/remote.md)"
+                "team pushes need the policy in the store, but this controller reads its policy from a folder: a full "
+                "administrator must run `failover policy push` first (docs/guides/remote.md)"
             )
         if refusals := list(context.store_space.refusals()):
             raise Refused(refusals)
@@ -150,7 +152,7 @@ class TeamCommands:
             )
         except DecodeError as error:
             raise UsageError(
-                f"this controller cannot read the push; use a client of its version: {error}"
+                f"this controller cannot read the push; use a client of the same version as the controller: {error}"
             ) from None
         if not context.releases.key:
             await context.releases.make_key(context.ports.store, context.ports.random)
@@ -178,7 +180,7 @@ class TeamCommands:
                 and await body_of(self._context, item.ref, item.api_version, digest_in(item.body)) is None
             ):
                 sentence = (
-                    f"{item.ref} has changed since revision {number}, and the store keeps no values of Secrets: "
-                    "check out that version, and run `failover app deploy`"
+                    f"{item.ref} has changed since revision {number}, and the store does not keep the values of "
+                    "Secrets: check out that version, and run `failover app deploy`"
                 )
                 raise Refused([Refusal(code="no-contents", sentence=sentence)])

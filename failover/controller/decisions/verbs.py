@@ -24,7 +24,7 @@ def read_request(route: api.Route[api.Q], fields: Mapping[str, Any], *, strict: 
     try:
         return msgspec.convert(fields, route.request, strict=strict)
     except msgspec.ValidationError as error:
-        raise UsageError(f"this is no `{route.name}` request: {one_line(error, 200)}") from None
+        raise UsageError(f"invalid `{route.name}` request: {one_line(error, 200)}") from None
 
 
 def read_message(message: Mapping[str, Any]) -> tuple[api.Route[Any], api.Request, Caller]:
@@ -35,7 +35,7 @@ def read_message(message: Mapping[str, Any]) -> tuple[api.Route[Any], api.Reques
     routes = {name: one for name, one in api.ROUTES.items() if one.method == "POST"}
     if (route := routes.get(str(message.get("verb")))) is None:
         raise UsageError(
-            f"there is no command {message.get('verb')!r}; there are {', '.join(sorted(routes))}"
+            f"there is no command {message.get('verb')!r}; available commands: {', '.join(sorted(routes))}"
         )
     caller = Caller(actor=str(message.get("actor", "")), brief=bool(message.get("brief")))
     return route, read_request(route, {"hash": "", **message}, strict=False), caller

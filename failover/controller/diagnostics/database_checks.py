@@ -65,7 +65,8 @@ def scaled_members(policy: Policy) -> Iterator[RightProblem]:
             ):
                 yield RightProblem(
                     target=f"database {database.name} at {member.cluster}",
-                    sentence=f"{ref} is a workload of {application.name}, whose runs would stop it or lift its fence: take it out there",
+                    sentence=f"{ref} is also a workload of {application.name}, so scaling that application could stop the database or "
+                    "restart a fenced primary: remove the StatefulSet from the application's workloads",
                 )
 
 
@@ -135,20 +136,30 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[CheckSentence
         yield f"cannot change its role: {look.obstacle}", False
     if look.commit_obstacle:
         yield (
-            f"{'commits' if look.role is MemberRole.WRITER else 'as the writer, it would commit'} nothing: {look.commit_obstacle}",
+            f"{'cannot commit writes' if look.role is MemberRole.WRITER else 'could not commit writes if it became the writer'}: "
+            f"{look.commit_obstacle}",
             False,
         )
     if member.error or look.role is MemberRole.UNKNOWN:
         why = without_name(member.error, member.cluster) or look.detail or look.unsteady
-        yield f"does not tell its role: {why}", bool(look.unsteady and not member.error)
+        yield f"does not report its role: {why}", bool(look.unsteady and not member.error)
     elif look.role is MemberRole.STOPPED:
-        yield "is stopped, so it cannot take the writer: `failover database status` says what it needs", True
+        yield (
+            "is stopped, so it cannot become the writer: `failover database status` says what it needs",
+            True,
+        )
     elif member.diverged:
-        yield f"is no copy: {member.diverged}. Correct the policy, or save its data and clone it anew", False
+        yield (
+            f"is not a usable standby database: {member.diverged}. Correct the policy, or save its data and clone it again",
+            False,
+        )
     elif (
         look.role is MemberRole.COPY and seen.writer is not None and not (member.follows or look.from_archive)
     ):
-        yield f"was not seen to follow the writer at {seen.writer}: `failover database status` says why", True
+        yield (
+            f"was not seen to replicate from the writer at {seen.writer}: `failover database status` says why",
+            True,
+        )
 
 
 def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
@@ -157,13 +168,17 @@ def _of_archive(database: Database, member: MemberState, seen: Replication) -> I
         return
     if (timeout_s := seen.member(seen.writer).look.archive_timeout_s) is None:
         yield (
-            f"an archive feeds it, and {seen.writer} has no archive_timeout: a loss can take the writes of any time. Set one",
+            f"this standby database replicates from a WAL archive, and {seen.writer} has no "
+            "archive_timeout, so an outage can lose writes of any age. Set archive_timeout",
             True,
         )
         return
     lag_s = timeout_s + ARCHIVING_S
-    cause = f"an archive feeds it, and {seen.writer} has an archive_timeout of {timeout_s:g} s, so it lags by up to {lag_s:g} s"
-    remedy = "Lower archive_timeout, let it stream, or allow that lag"
+    cause = (
+        f"this standby database replicates from a WAL archive, and {seen.writer} has an "
+        f"archive_timeout of {timeout_s:g} s, so replication lags by up to {lag_s:g} s"
+    )
+    remedy = "Lower archive_timeout, use streaming replication, or allow that lag in the policy"
     if database.rpo_s is not None and database.rpo_s < lag_s:
         yield f"cannot meet the rpo of {database.rpo_s:g} s: {cause}. {remedy}", False
     if database.max_lag_s < lag_s and (database.sets_max_lag or database.promote is not Promote.PERSON):
@@ -177,16 +192,19 @@ def _of_roles(database: Database, seen: Replication) -> Iterator[CheckSentence]:
     systems = {one.look.system for one in answering if one.look.system}
     if len(systems) > 1 and not any(one.diverged for one in answering):
         yield (
-            "its members are different databases, and no copies of each other: correct the policy, or clone them anew",
+            "its members are different databases, not replicas of each other: correct the policy, or clone them again",
             False,
         )
     if len(writers) > 1:
         command = f"failover database promote {database.name} --to CLUSTER --accept-loss"
-        yield f"has two writers, at {' and '.join(writers)}: decide whose writes count, by `{command}`", False
+        yield (
+            f"has two writers, at {' and '.join(writers)}: choose whose writes to keep with `{command}`",
+            False,
+        )
     elif not writers and len(answering) == len(database.members):
         moving = any(one.look.unsteady for one in answering)
         yield (
-            f"has no writer: `failover database status {database.name}` names the command that gives it one",
+            f"has no writer: `failover database status {database.name}` shows the command that restores a writer",
             moving,
         )
 
@@ -211,8 +229,9 @@ def _of_manifests(
             if not is_copy(ref.name, replica if isinstance(replica, dict) else None):
                 yield (
                     (
-                        f"the manifests of {each.application} make it the writer, which it is not. A deploy keeps its role, but once its "
-                        "Cluster is deleted, a deploy or sync creates a second writer: name the present writer in `replica` and `bootstrap`"
+                        f"the manifests of {each.application} declare this database member as the writer, but it is not the "
+                        "writer. A deploy keeps its role, but if its Cluster object is deleted, a deploy or sync creates a "
+                        "second writer: name the current writer in `replica` and `bootstrap`"
                     ),
                     True,
                 )

@@ -12,12 +12,12 @@ SOURCES = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),
     Tool.FLUX_KUSTOMIZE: ("Flux", "Kustomization", "at its next reconciliation"),
     Tool.FLUX_HELM: ("Flux", "HelmRelease", "at its next upgrade or drift correction"),
-    Tool.HELM: ("Helm", "release", "at its next upgrade, or fail there on a conflict"),
+    Tool.HELM: ("Helm", "release", "at its next upgrade, or fail that upgrade with a conflict"),
 }
 """For each tool: its name, its word for a source, and when it writes."""
 DOUBTS = {
     Certainty.DEFAULT: "1 is also the default",
-    Certainty.HIDDEN: "failover wrote it last",
+    Certainty.HIDDEN: "failover was the last to write the field",
 }
 """Reasons why a live object does not show whether its manifest sets the replica count."""
 
@@ -59,13 +59,15 @@ def _sentence(delivery: Delivery, what: str, number: Number) -> str:
     source = f"the {word} {delivery.source}" if delivery.source else f"its {word}"
     doubt = DOUBTS.get(delivery.evidence)
     unsure = (
-        f", if its manifest names `{number.fields[0]}` ({doubt}, so the object does not tell)"
+        f", if the manifest sets `{number.fields[0]}` (the live object does not show this, because {doubt})"
         if doubt
         else ""
     )
     return (
-        f"{tool} would put {what} back {when}{unsure}: {_remedy(delivery.tool, source, number)}; the annotation "
-        f'`{REPLICAS_IGNORED}: "true"` on the {number.kind} then ends this warning (docs/guides/gitops.md)'
+        f"{tool} would revert {what} {when}{unsure}: "
+        f"{_remedy(delivery.tool, source, number)}; then set the annotation "
+        f'`{REPLICAS_IGNORED}: "true"` on the {number.kind} to silence this warning '
+        "(docs/guides/gitops.md)"
     )
 
 
@@ -84,10 +86,8 @@ def _remedy(tool: Tool, source: str, number: Number) -> str:
             patch = f'{number.target}, patch: "[{{op: remove, path: /spec/replicas}}]"'
             return f"give {source} `postRenderers: [{{kustomize: {{patches: [{{{patch}}}]}}}}]`"
         case Tool.FLUX_HELM:
-            return (
-                f"give {source} `driftDetection.{ignore}`, and suspend it from a failover until the failback"
-            )
+            return f"give {source} `driftDetection.{ignore}`, and keep it suspended between a failover and the failback"
         case Tool.HELM if of_workload:
             return f"take the line `replicas:` out of the template in the chart of {source}"
         case Tool.HELM:
-            return f"let the chart of {source} keep the autoscaler's present limits, by `lookup`"
+            return f"use `lookup` in the chart of {source} to keep the autoscaler's current limits"

@@ -37,7 +37,10 @@ Row = dict[str, Any]
 PATIENCE_S = 10.0
 """The probe timeout. As long as that of an inventory read, so that a busy machine does not fail the single probe."""
 NAMED_MAX = 5
-COST = "its loss would be `DATA_PLANE_DOWN`, never `DOWN` (docs/concepts.md says what that costs)"
+COST = (
+    "an outage of the cluster would be reported as `DATA_PLANE_DOWN`, never "
+    "`DOWN` (see docs/concepts.md for the consequences)"
+)
 
 
 async def check_live(
@@ -75,13 +78,13 @@ async def check_live(
 
 def passed_sentence(policy: Policy) -> str:
     """The summary of a `check_live` without problems. That check sends a name server an empty update, and only reads an API."""
-    granted = "every cluster grants the rights that a failover needs"
+    granted = "every cluster grants the permissions that a failover needs"
     untried = [one.name for one in policy.zones if CAPABILITIES[one.provider].http_api]
     if not untried:
         return f"{granted}, and every zone accepts updates"
     return (
-        f"{granted}, and every zone can be read. The right to change {', '.join(untried)} was not tried: "
-        "`failover dns selftest ZONE` tries it"
+        f"{granted}, and every zone can be read. Permission to change {', '.join(untried)} "
+        "was not tested: `failover dns selftest ZONE` tests it"
     )
 
 
@@ -129,7 +132,7 @@ async def _cluster(
         try:
             return await cluster.inventory(workloads_at(policy, name))
         except TargetError as error:
-            return f"can be no target, because it cannot be read: {error}"
+            return f"cannot receive replicas, because it cannot be read: {error}"
 
     found, seen = await asyncio.gather(check_cluster(policy, name, cluster, manifests), read())
     if isinstance(seen, str):
@@ -137,7 +140,7 @@ async def _cluster(
     else:
         refusal = no_capacity(policy.fleet.cluster(name), seen)
         problems = [f"can be no target: {refusal.sentence}"] if refusal is not None else []
-        problems += [f"{ref} is unknown: {why}" for ref, why in seen.unread]
+        problems += [f"the state of {ref} is unknown: {why}" for ref, why in seen.unread]
         warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
     if any(not item.warning for item in found):
         problems = []  # the check of the rights has named the cause
@@ -189,8 +192,9 @@ def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
             open_ = workload.has_single_writer(by_volume=True) != workload.has_single_writer(by_volume=False)
             if open_ and state is not None and state.single_writer:
                 yield (
-                    f"{state.ref} mounts a volume that only one node may write ({', '.join(state.claims)}): automation "
-                    "does not move it; if each cluster may run it at the same time, say `writers: many` in the policy"
+                    f"{state.ref} mounts a volume that only one node may write "
+                    f"({', '.join(state.claims)}): automation does not move it; if it is safe to run in "
+                    "several clusters at the same time, set `writers: many` in the policy"
                 )
 
 
@@ -208,11 +212,11 @@ def _hidden_from_here(answers: dict[ClusterName, ProbeResult]) -> Iterator[Right
         if result.outcome not in (Outcome.OK, Outcome.SERVER_ERROR):
             hidden.setdefault(result.detail, []).append(name)
     for detail, names in hidden.items():
-        yield _hidden(names, f"`/readyz` tells nothing without credentials ({detail})")
+        yield _hidden(names, f"`/readyz` cannot be probed without credentials ({detail})")
 
 
 def _hidden(names: Iterable[str], why: str) -> RightProblem:
-    sentence = f"{why}, so only the controller's own reading says that the control plane is up; {COST}"
+    sentence = f"{why}, so only the controller's own requests show that the control plane is up; {COST}"
     return RightProblem(target=", ".join(names), sentence=sentence, warning=True)
 
 
@@ -260,13 +264,13 @@ def seen_by_vantages(status: Status) -> Iterator[RightProblem]:
         return
     away = [item for item in status["vantages"] if item["state"] != "ok" and not item["cordoned"]]
     for item in away:
-        yield RightProblem(target=f"vantage {item['name']}", sentence=f"has no vote: {_why_away(item)}")
+        yield RightProblem(target=f"vantage {item['name']}", sentence=f"cannot vote: {_why_away(item)}")
     for cluster in status["clusters"]:
         if cluster["verdict"] != "HEALTHY" and not cluster.get("witness"):
             yield RightProblem(target=cluster["name"], sentence=f"can be no target: {cluster['sentence']}")
     yield from _unreached(status["clusters"], {item["name"] for item in away})
     if hidden := [item["name"] for item in status["clusters"] if _hides(item)]:
-        yield _hidden(hidden, "too few vantages can or may ask the API server")
+        yield _hidden(hidden, "too few vantages can reach the API server and are allowed to probe it")
 
 
 def _hides(cluster: ClusterRow) -> bool:
@@ -280,11 +284,13 @@ def _hides(cluster: ClusterRow) -> bool:
 
 def _why_away(vantage: VantageRow) -> str:
     if vantage["state"] == "suspects itself":
-        return "fewer than two of its references answer, so it is cut off; see to its network"
+        return (
+            "fewer than two of its reference addresses answer, so the vantage is cut off; check its network"
+        )
     since = " since the controller started" if vantage["state"] == "never seen" else ""
     return (
-        f"it is silent{since}; see that `failover vantage --name {vantage['name']}` runs, and read in its log whether it reaches "
-        "the controller"
+        f"it has sent no reports{since or ' recently'}; check that `failover vantage --name "
+        f"{vantage['name']}` is running, and check its log for whether it reaches the controller"
     )
 
 
@@ -309,5 +315,5 @@ def check_members(policy: Policy, members: Sequence[StoreMember]) -> list[Row]:
         *layout_warnings(rows, list(policy.fleet.regions())),
     ]
     if all(one.trouble for one in members):
-        found.append("etcd has no quorum that this machine reaches, so nothing can be changed")
+        found.append("this machine cannot reach an etcd quorum, so nothing can be changed")
     return [to_plain(RightProblem(target="store", sentence=sentence, warning=True)) for sentence in found]

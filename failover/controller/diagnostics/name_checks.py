@@ -32,8 +32,9 @@ def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterato
                 canonical_value(held.record_type, one) for one in held.values
             ):
                 sentence = (
-                    f"{name.label} leads to {some(held.values)} and to no cluster, so a failover cannot move its clients: "
-                    "correct the clusters' endpoints, or take the name out of the policy if a global load balancer moves them"
+                    f"{name.label} points to {some(held.values)} and not to any cluster, so a failover "
+                    "cannot move its clients: correct the clusters' endpoints, or remove the DNS name from "
+                    "the policy if a global load balancer moves its clients"
                 )
                 yield RightProblem(target=state.zone, sentence=sentence)
 
@@ -51,9 +52,9 @@ def _unwatched(
                 else "Give it a health check that follows a CloudWatch alarm"
             )
             sentence = (
-                f"{name.label}: member {member.records[0].identifier} of {member.value} has neither a health check nor "
-                f"EvaluateTargetHealth, so nothing moves its clients while Route 53's API is away. "
-                f"{remedy if private else 'Give it a health check:'}"
+                f"{name.label}: routing record {member.records[0].identifier} of {member.value} has neither a "
+                "health check nor EvaluateTargetHealth, so its traffic cannot fail over while Route 53's API is "
+                f"unreachable. {remedy if private else 'Give it a health check:'}"
             )
             snippet = "" if private else _terraform(policy, application, name, member)
             yield RightProblem(target=name.zone, sentence=sentence, warning=True, snippet=snippet)
@@ -79,7 +80,7 @@ def _terraform(policy: Policy, application: Application, name: DNSName, member: 
             f'resource "aws_route53_health_check" "{label}" {{',
             *lines,
             "}",
-            f"# in the member's aws_route53_record: health_check_id = aws_route53_health_check.{label}.id",
+            f"# in the routing record's aws_route53_record: health_check_id = aws_route53_health_check.{label}.id",
         )
     )
 

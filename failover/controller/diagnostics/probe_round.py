@@ -86,7 +86,9 @@ async def _zones_with_named_members(policy: Policy, unread: list[str]) -> list[Z
         try:
             found += [await zone.read(zone_names(policy.applications, name)[0], ())] if name in wanted else []
         except TargetError as error:
-            unread.append(f"{name}: the load balancers of its members are not probed: {error}")
+            unread.append(
+                f"{name}: the load balancers behind this zone's routing records are not probed: {error}"
+            )
         finally:
             await zone.close()
     return found

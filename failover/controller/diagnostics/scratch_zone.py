@@ -112,10 +112,10 @@ class ScratchZone:
     ) -> tuple[list[RecordSet], FenceRecord]:
         fence, found = state.fence(SCRATCH), [held for key in keys if (held := state.find(*key))]
         if fence is not None and fence.holder != self._holder:
-            raise Displaced("another selftest has taken the scratch names; run one at a time")
+            raise Displaced("another selftest has taken over the temporary test records; run one at a time")
         if fence is None or len(found) < len(keys):
             raise Conflict(
-                "the scratch records are gone: another selftest has removed them, or the provider has lost them"
+                "the temporary test records are gone: another selftest has removed them, or the provider has lost them"
             )
         return found, fence
 
@@ -159,13 +159,15 @@ class ScratchZone:
         for _ in range(REMOVALS_MAX):
             fence = (await _patiently(lambda: self.zone.read([], [SCRATCH]))).fence(SCRATCH)
             if fence is not None and fence.holder != self._holder and not of_others:
-                raise Displaced("another selftest has taken the scratch names, and removes them")
+                raise Displaced(
+                    "another selftest has taken over the temporary test records, and will remove them"
+                )
             permit = self._permit([name for name, _ in keys], self.epoch)
             with suppress(Conflict, OutcomeUnknown, Throttled):
                 if not (count := await self._send(self.zone.remove_scratch(permit, keys, fence))):
                     return removed
                 removed += count
-        raise Conflict(f"the scratch records are still there after {REMOVALS_MAX} deletions")
+        raise Conflict(f"the temporary test records still exist after {REMOVALS_MAX} attempts to delete them")
 
     async def _send(self, request: Awaitable[T]) -> T:
         """The request goes on after Ctrl-C, so that `remove` can wait for it: otherwise it could land after the removal."""

@@ -21,7 +21,7 @@ from failover.model.zones import Zone
 
 Row = dict[str, Any]
 
-UNTRIED = "only `failover drill` shows that, and that clients follow"
+UNTRIED = "only `failover drill` tests this, and whether clients follow the change"
 
 
 async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
@@ -41,12 +41,12 @@ async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
             f"{one.name} ({'on' if one.on else 'off'})" for one in boards[ANY_NAME].positions
         )
         notes.append(
-            f"routing controls: {controls or 'none'}. Name those that are not called as their clusters by "
-            "`steer: {CLUSTER: CONTROL}`"
+            f"routing controls: {controls or 'none'}. If a control is not named after its "
+            f"cluster, map it with `steer: {{CLUSTER: CONTROL}}`"
         )
     if ANY_NAME in boards and not written:
         notes.append(
-            f"{entry.provider} does not know the name that clients ask for: write it in the place of {entry.apex}"
+            f"{entry.provider} does not know which DNS name clients use: replace {entry.apex} with that name"
         )
     return {"zone": zone.name, "provider": entry.provider, "names": rows, "others": [], "notes": notes}
 
@@ -54,7 +54,11 @@ async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
 def _row(
     policy: Policy, zone: SwitchZone, name: str, held: RecordSet | None, application: str, boards: Boards
 ) -> Row:
-    why = held.unwritable if held is not None else f"{name} has no members at {zone.entry.provider}"
+    why = (
+        held.unwritable
+        if held is not None
+        else f"{name} has no pools, endpoints or routing controls at {zone.entry.provider}"
+    )
     members = held.members if held is not None else ()
     clusters = [one.value for one in members if not one.foreign]
     line: Row = {
@@ -138,11 +142,11 @@ async def _results(policy: Policy, zone: SwitchZone) -> list[tuple[str, str, str
         one.sentence for one in name_problems(policy, state, private=True) if not one.warning
     )
     return [
-        ("the members are listed", "holds", counted(members, "member")),
-        ("each name can be steered", "fails" if problems else "holds", problems),
+        ("the traffic targets can be listed", "holds", counted(members, "member")),
+        ("each DNS name can be steered", "fails" if problems else "holds", problems),
         *((f"endpoint {way} answers", "fails" if why else "holds", why) for way, why in ways.items()),
         ("a write is accepted", *await _write(zone, [one.name for one in state.record_sets])),
-        ("a member goes off and on", "skipped", UNTRIED),
+        ("a traffic target can be disabled and enabled", "skipped", UNTRIED),
     ]
 
 
@@ -156,6 +160,6 @@ async def _write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]:
     if not touched:
         return (
             "unknown",
-            "no member of a cluster is steered here yet: `failover dns discover` prints the line",
+            "the policy does not steer any cluster's traffic in this zone yet: `failover dns discover` prints the line to add",
         )
-    return "holds", f"wrote {zone.vendor.touched}; no member changed"
+    return "holds", f"wrote {zone.vendor.touched}; routing is unchanged"

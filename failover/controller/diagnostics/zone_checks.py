@@ -97,15 +97,15 @@ def _row(
     entry: Zone, zone: DNSZone, problems: Sequence[Any], state: ZoneState | None, applications: Sequence[str]
 ) -> dict[str, Any]:
     able = zone.capabilities
-    can = ["weights"] if able.weights else ["shares by subset"]
+    can = ["weights"] if able.weights else ["traffic shares by address subset"]
     can += ["health checks"] if able.health_checked and entry.prepare else []
     return {
         "zone": str(entry.name),
         "provider": entry.provider,
         "apex": entry.apex,
-        "can": "members on or off, best-effort fence"
+        "can": "targets on or off, best-effort fence"
         if able.switch
-        else ", ".join([*can, f"{able.atomic_names} names at once"]),
+        else ", ".join([*can, f"{able.atomic_names} DNS names per change"]),
         "applications": len(applications),
         "names": [to_plain(item) for item in state.record_sets] if state else [],
         "fences": [item.text for item in state.fences] if state else [],
@@ -148,8 +148,9 @@ def _differences(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, l
                 theirs = states[other.zone].find(other.name, other.record_type)
                 if _answers(theirs) != _answers(held):
                     sentence = (
-                        f"{name.label} holds {_answers(held)}, and {_answers(theirs)} at {other.zone}; "
-                        f"`failover dns plan {name.zone}` and `failover dns plan {other.zone}` say which is as decided"
+                        f"{name.label} points to {_answers(held)} in this zone, but to {_answers(theirs)} at "
+                        f"{other.zone}; `failover dns plan {name.zone}` and `failover dns plan {other.zone}` "
+                        "show which zone matches the desired state"
                     )
                     differing.setdefault(name.zone, []).append(sentence)
     return differing
@@ -201,7 +202,7 @@ def chosen_zones(policy: Policy, zones: Sequence[str]) -> list[Zone]:
     known = {str(zone.name): zone for zone in policy.zones}
     for name in zones:
         if name not in known:
-            raise UsageError(f"there is no zone {name!r}; there are {', '.join(known) or 'none'}")
+            raise UsageError(f"there is no zone {name!r}; available zones: {', '.join(known) or 'none'}")
     return [known[name] for name in zones] or list(known.values())
 
 

@@ -90,8 +90,8 @@ async def _of_the_policy(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, lis
             name=held.name, kind=kind, ttl=held.ttl, values=held.values, routed=routed
         )
     unlisted = (
-        "an RFC 2136 zone cannot be listed and has no routing records, so this shows only the names of the policy. "
-        f"Write any other as {{name: NAME, zone: {zone.name}, type: A}}"
+        "an RFC 2136 zone cannot be listed and has no routing records, so only the DNS names in the policy are shown. "
+        f"Add any other DNS name to the policy as {{name: NAME, zone: {zone.name}, type: A}}"
     )
     return listed, [unlisted, *(one.sentence for one in await zone.check(names) if not one.warning)]
 
@@ -191,7 +191,10 @@ class _Survey:
             marked = "" if name.create_only else self._marks.get(name.name, "")
             why = why or marked or delegation_of(name.name, self._values, self._apex)
         if name.name == self._apex and name.record_type is RecordType.CNAME:
-            why = why or "a CNAME at the apex is not published: put A or AAAA records in its place"
+            why = (
+                why
+                or "failover does not publish a CNAME at the apex of a zone: replace it with A or AAAA records"
+            )
         return held, why
 
     def _row(self, name: DNSName, application: str) -> Row:
@@ -202,7 +205,7 @@ class _Survey:
         if why and not self._checks.unknown and not self._judge(name, prepared, written=bool(application))[1]:
             steps.append(
                 f"{'' if application else 'with this line in the policy, '}`failover dns prepare {name.zone}` "
-                "creates the health check that switches its members off"
+                "creates the health check that failover uses to disable these routing records"
             )
             why = ""
         records = [
@@ -214,8 +217,8 @@ class _Survey:
         clusters = {one["cluster"] for one in members if one["cluster"]}
         if application and not why and held is not None and not clusters:
             why = (
-                f"{name.label} leads to {some(held.values)} and to no cluster: correct the clusters' endpoints, "
-                "or take the name out of the policy if a global load balancer moves its clients"
+                f"{name.label} points to {some(held.values)} and not to any cluster: correct the clusters' endpoints, or "
+                "remove the DNS name from the policy if a global load balancer moves its clients"
             )
         if not why:
             steps += self._steps(name, held, application)
@@ -241,28 +244,36 @@ class _Survey:
     def _steps(self, name: DNSName, held: RecordSet | None, application: str) -> Iterator[str]:
         """Yields the steps that the user must take besides adding the policy entry."""
         if held is None:
-            yield f"it has no records yet: `failover sync {application}` creates them"
+            yield f"this DNS name has no records yet: `failover sync {application}` creates them"
         elif not name.steered and held.ttl != name.ttl:
-            keep = f": write `ttl: {held.ttl}s` to keep it" if held.ttl == self._allowed(held.ttl) else ""
-            yield f"its TTL is {held.ttl} s, and a change writes the policy's {name.ttl} s{keep}"
+            keep = (
+                f": set `ttl: {held.ttl}s` to keep the current TTL"
+                if held.ttl == self._allowed(held.ttl)
+                else ""
+            )
+            yield f"the record's TTL is {held.ttl} s, but the next change will set it to the policy's {name.ttl} s{keep}"
         if application:
             return
         if name.create_only:
             yield (
-                "external-dns has marked it, and would undo a failover within a minute. Run that with `--policy=create-only`, as "
-                f"`{CREATE_ONLY}` says; or exclude the name there, delete its TXT marks and leave that field out"
+                "external-dns has marked this DNS name as its own, and would undo a failover within a minute. Run "
+                f"external-dns with `--policy=create-only`, as `{CREATE_ONLY}` declares; or exclude the name in "
+                "external-dns, delete its TXT ownership records and omit the `externalDns` field"
             )
         if not name.clusters:
-            yield "no member leads to a cluster's endpoint. If they are an application's own load balancers, name each in the line"
+            yield (
+                "no routing record points to a cluster's endpoint. If the records point to an application's "
+                "own load balancers, map each cluster to its record under `steer`"
+            )
         elif len(name.clusters) == 1:
             more = (
-                "give another cluster a member"
+                "add a routing record for another cluster"
                 if name.steered
                 else "add the clusters that may take over to `clusters`"
             )
-            yield f"it leads to {name.clusters[0]} alone, so its clients have nowhere to go: {more}"
+            yield f"this DNS name points only to {name.clusters[0]}, so its clients cannot fail over: {more}"
         if not name.steered and not self._entry.adopt:
-            yield f"with this line in the policy, `failover dns adopt {name.zone}` lets runs change it"
+            yield f"with this line in the policy, `failover dns adopt {name.zone}` lets failover manage the record"
 
     def _members(self, records: Sequence[RoutingRecord], held: RecordSet | None) -> list[Row]:
         """Returns a row per routing record or target. `share`: its fraction of clients; None if that depends on the client."""
@@ -314,7 +325,7 @@ def _member(cluster: str, identifier: str, targets: Sequence[str]) -> Row:
 def _role(held: RecordSet, value: str, region: str) -> str:
     if held.weight_of(value) != held.resting_weight(value):
         return (
-            f"switched; rests at {held.resting_weight(value):g}"
+            f"switched; baseline weight {held.resting_weight(value):g}"
             if held.routing is Routing.WEIGHTED
             else "switched off"
         )

@@ -21,7 +21,9 @@ async def prepare_zone(policy: Policy, zone: str, create: Collection[str] | None
     (entry,) = chosen_zones(policy, [zone])
     answer = {"zone": zone, "checks": [], "applications": [], "nothing": ""}
     if not CAPABILITIES[entry.provider].health_checked:
-        return answer | {"nothing": f"it is at {entry.provider}, and only Route 53 needs health checks"}
+        return answer | {
+            "nothing": f"the zone is hosted at {entry.provider}, and only Route 53 needs health checks"
+        }
     clusters = checked_clusters(policy, entry.name) if entry.prepare else ()
     opened = Route53Zone(entry, mono=lambda: SystemClock().now().mono)
     opened.follow(policy)
@@ -30,14 +32,21 @@ async def prepare_zone(policy: Policy, zone: str, create: Collection[str] | None
         missing = [purpose for purpose, number in found if not number] if create is not None else []
         if unconfirmed := [purpose for purpose in missing if purpose not in (create or ())]:
             raise UsageError(
-                f"no check was created: one for {unconfirmed[0]} is missing as well by now; ask again"
+                f"no health check was created: the check for {unconfirmed[0]} is now missing too, and "
+                "you have not confirmed creating it; run the command again"
             )
         if missing:
             found = await opened.prepare(clusters, found)
     finally:
         await opened.close()
-    weighted = "no name there says `weights: true`" if entry.prepare else "it does not say `prepare: true`"
-    nothing = f"no steered name of the policy has latency or failover records there, and {weighted}"
+    weighted = (
+        "no DNS name in the zone sets `weights: true`"
+        if entry.prepare
+        else "the zone does not set `prepare: true`"
+    )
+    nothing = (
+        f"no DNS name with `steer` in the policy has latency or failover records in this zone, and {weighted}"
+    )
     return answer | {
         "checks": [
             {"for": purpose, "id": number, "created": purpose in missing} for purpose, number in found
