@@ -36,7 +36,7 @@ HELLO_S = 3.0
 GRACE_S = 0.15
 """How long a read waits for the leader after a standby controller has answered."""
 DOUBTED_S = 1.0
-"""How long to wait for another leader after a leader with an unverified journal has answered."""
+"""How long to wait for another leader after one with an unverified journal has answered."""
 QUIET_S = 5.0
 """After this time without an answer, `hello` tells a busy controller from a lost one."""
 ANSWER_S = 30.0
@@ -50,7 +50,7 @@ NO_ANSWER = (OSError, http.client.HTTPException, ValueError, EOFError)
 
 
 class NoController(Exception):
-    """`final`: trying again would not help."""
+    """No usable controller answered. `final`: the error to raise if a retry would not help."""
 
     def __init__(self, sentence: str, *, final: Stop | None = None) -> None:
         self.final = final
@@ -77,7 +77,7 @@ class Remote:
             )
         except (ssl.SSLError, ValueError, TypeError):
             raise Stop(
-                exit_codes.ERROR, f"context {context.name}: {context.ca_source} is no PEM certificate"
+                exit_codes.ERROR, f"context {context.name}: {context.ca_source} is not a PEM certificate"
             ) from None
         self._routes = {url: route_to(url) for url in context.controllers}
         self._line: ControllerLink | None = None
@@ -86,12 +86,12 @@ class Remote:
 
     @property
     def hello(self) -> api_answers.Hello:
-        """Raises Stop."""
+        """The controller's cached answer to `hello`. Raises Stop."""
         hello: api_answers.Hello = self._hello or self.call(api.HELLO, api.Nothing())
         return hello
 
     def answering(self) -> dict[str, api_answers.Hello]:
-        """By address, every controller that says hello."""
+        """Return the `hello` answer of every reachable controller, by address."""
         with ThreadPoolExecutor(len(self.context.controllers)) as pool:
             lines = [
                 one
@@ -109,13 +109,14 @@ class Remote:
         return found
 
     def call(self, route: api.Route[api.Q], request: api.Q, *, patient: bool = True) -> Any:
-        """The answer. `patient`: wait for a new leader. Raises Stop."""
+        """Send a request, with retries, and return the answer. `patient`: wait for a new leader. Raises Stop."""
         fields = vars(request)
         body = json.dumps(fields).encode() if route.method == "POST" else None
         if len(body or b"") > route.bytes_max:
             raise Stop(
                 exit_codes.USAGE,
-                f"nothing was sent: the request has {len(body or b'') >> 20} MiB, and a controller takes {route.bytes_max >> 20} MiB",
+                f"nothing was sent: the request has {len(body or b'') >> 20} MiB, but a "
+                f"controller accepts at most {route.bytes_max >> 20} MiB",
             )
         path = route.path + (f"?{urlencode(fields)}" if fields and body is None else "")
         attempt = _Attempts(route, secrets.token_urlsafe(16))
@@ -173,7 +174,7 @@ class Remote:
         self._line = None
 
     def _connected(self, *, acting: bool) -> ControllerLink:
-        """Raises NoController."""
+        """Return an open connection, reconnecting if needed. `acting`: require the leader. Raises NoController."""
         if self._line is not None and (
             (acting and not self._line.hello["acting"]) or _is_closed(self._line.connection)
         ):
@@ -182,11 +183,13 @@ class Remote:
             line = self._race(acting=acting)
             if not line.hello["acting"] and (self._hello is None or self._hello["acting"]):
                 leader = (
-                    f"{line.hello['leader']} acts, and does not answer"
+                    f"the leader {line.hello['leader']} does not answer"
                     if line.hello["leader"] not in ("", line.hello["controller"])
-                    else "no controller acts"
+                    else "no controller is the leader"
                 )
-                print_message(f"standby {line.hello['controller']} at {line.url} answers; {leader}")
+                print_message(
+                    f"connected to standby controller {line.hello['controller']} at {line.url}; {leader}"
+                )
             self._line, self._hello = line, line.hello
             self._has_seen_leader |= line.hello["acting"]
         return self._line
@@ -221,11 +224,11 @@ class Remote:
         if standby is not None:
             self._hello, leader = self._hello or standby.hello, standby.hello["leader"]
             acts = (
-                f"controller {leader} acts, and none of the addresses reaches it"
+                f"the leader {leader} is not reachable at any configured address"
                 if leader
-                else "no controller acts"
+                else "no controller is the leader"
             )
-            raise NoController(f"{standby.url} stands by, and {acts}")
+            raise NoController(f"{standby.url} is a standby controller, and {acts}")
         finals = [one.final for one in failures if one.final is not None]
         refused = next((one for one in finals if one.code == exit_codes.REFUSED), None)
         raise NoController(
@@ -250,13 +253,16 @@ class Remote:
             or not isinstance(answer, dict)
             or not answer.keys() >= api_answers.Hello.__required_keys__
         ):
-            failure = answer if status != 200 else {"error": "this is no controller of failover"}
+            failure = answer if status != 200 else {"error": "this server is not a failover controller"}
             stop = _stop(status, failure, api.HELLO)
             sentence = f"{url}: {stop.sentence}"
             return NoController(sentence, final=None if status >= 500 else Stop(stop.code, sentence))
         hello: api_answers.Hello = answer  # type: ignore[assignment]
         if self.context.fleet not in ("", hello["fleet"]):
-            sentence = f"{url} is a controller of fleet {hello['fleet']}, and context {self.context.name} is for {self.context.fleet}"
+            sentence = (
+                f"{url} is a controller of fleet {hello['fleet']}, but context "
+                f"{self.context.name} is for fleet {self.context.fleet}"
+            )
             return NoController(sentence, final=Stop(exit_codes.ERROR, sentence))
         clock.follow(hello["now"])
         connection.sock.settimeout(ANSWER_S)
@@ -314,8 +320,8 @@ class _Attempts:
 
     def unknown(self, why: str) -> str:
         return (
-            f"it is not known whether this was carried out: {why}. `failover audit show` has request {self.request_id} if it was. "
-            "If no controller answers: runbooks/controller-dead.md"
+            f"it is not known whether this command was carried out: {why}. If it was, `failover audit show` lists "
+            f"request {self.request_id}. If no controller answers, see runbooks/controller-dead.md"
         )
 
     def pause(self, patience_s: float, context: ClientContext) -> None:
@@ -364,7 +370,7 @@ def _stop(status: int, answer: dict[str, Any], route: api.Route[Any]) -> Stop:
     if status in (404, 405):
         return Stop(
             exit_codes.ERROR,
-            f"it does not know `{route.name}`: it is older than this client, or no controller of failover",
+            f"the server does not support `{route.name}`: it is older than this client, or is not a failover controller",
         )
     if status == 403 or answer.get("token") is False:
         return Stop(exit_codes.REFUSED, f"refused, nothing was changed: {one_line(answer.get('error'))}")

@@ -24,7 +24,7 @@ class RemoteReader:
         self.close()
 
     def close(self) -> None:
-        """The connection stays for the rest of the command."""
+        """Do nothing: the connection stays open for the rest of the command."""
 
     def _get(self, route: api.Route[api.Q], query: api.Q) -> Any:
         return self._remote.call(route, query, patient=self._patient)

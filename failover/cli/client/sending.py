@@ -47,7 +47,7 @@ class _UnixConnection(http.client.HTTPConnection):
 
 
 _NOT_ANSWERING: dict[Path, str] = {}
-"""State directories whose controller did not answer, with what the person was told: it is not asked a second time."""
+"""The message printed for each state directory whose controller did not answer. That controller is not asked again."""
 
 
 class Unreachable(Exception):
@@ -85,7 +85,8 @@ def ask_controller(state: Path, message: dict[str, Any]) -> dict[str, Any]:
     except ValueError:
         raise Stop(
             exit_codes.ERROR,
-            f"the controller runs, but has failed at this command (HTTP {response.status} {response.reason}); its log says why.\n"
+            f"the controller is running, but this command failed (HTTP {response.status} {response.reason}); see the "
+            "controller's log for the cause.\n"
             "  `failover history` shows whether a run has begun.",
         ) from None
     if response.status == 200:
@@ -122,7 +123,7 @@ def _ping(state: Path) -> int:
             return int(json.loads(answer)["first_readings"])
         return 0
     except TimeoutError:
-        raise Unreachable(f"nothing came back within {FIRST_BYTE_S:g} s") from None
+        raise Unreachable(f"no response within {FIRST_BYTE_S:g} s") from None
     except (OSError, http.client.HTTPException) as error:
         raise Unreachable(str(error)) from None
     finally:
@@ -154,7 +155,7 @@ def command(
     ):
         raise Stop(
             exit_codes.USAGE,
-            f"nothing was sent: the request has {size >> 20} MiB, and a controller takes {route.bytes_max >> 20} MiB",
+            f"nothing was sent: the request has {size >> 20} MiB, but a controller accepts at most {route.bytes_max >> 20} MiB",
         )
     brief, trouble = route in (START, APPLY), ""
     if place.state not in _NOT_ANSWERING:
@@ -208,8 +209,10 @@ def _refuse_while_led(leader: dict[str, Any] | None, trouble: str, *, beside: bo
         process = f" (process {leader['process']})" if leader is not None and left > 0 else ""
         raise Stop(
             exit_codes.REFUSED,
-            f"another command{process} is at work, and without a controller only one can be. Nothing was changed.\n"
-            "  Give this one again when it has ended (`failover history`). If it cannot wait, end the other with Ctrl-C or add --take-over.",
+            f"another command{process} is in progress, and without a controller only one command can run at a "
+            "time. Nothing was changed.\n"
+            "  Retry when the other command has ended (`failover history`). If you cannot wait, stop the other "
+            "command with Ctrl-C or add --take-over.",
         )
     if leader is not None and left > 0:
         raise Stop(
@@ -222,8 +225,8 @@ def _refuse_while_led(leader: dict[str, Any] | None, trouble: str, *, beside: bo
 def _why_without_controller(leader: dict[str, Any] | None, *, read_only: bool, beside: bool) -> str:
     """Why this process does the work of a controller, as one sentence."""
     if beside:
-        word = "this command is read-only" if read_only else "it is overruled (--take-over)"
-        return f"no controller is running, and another command is at work: {word}"
+        word = "this command is read-only" if read_only else "this command takes over from it (--take-over)"
+        return f"no controller is running, and another command is in progress: {word}"
     if leader is None or leader["released"]:
         return "no controller is running: this command does the work itself"
     if leader["gone"]:
@@ -231,6 +234,8 @@ def _why_without_controller(leader: dict[str, Any] | None, *, read_only: bool, b
     if _lease_left(leader) <= 0:
         return f"controller {_named(leader)} does not answer and its lease has expired: this command does the work itself"
     word = (
-        "this command works without it and changes nothing" if read_only else "it is overruled (--take-over)"
+        "this command works without it and changes nothing"
+        if read_only
+        else "this command takes over the lease (--take-over)"
     )
     return f"controller {_named(leader)} holds the lease and does not answer: {word}"

@@ -10,4 +10,4 @@ from failover.model.text import counted
 def tell_first_readings(clusters: int) -> None:
     """Print how many clusters are left, once for each count."""
     if clusters:
-        print_message(f"waiting for the controller's first reading of {counted(clusters, 'cluster')}")
+        print_message(f"waiting for the controller's first inventory of {counted(clusters, 'cluster')}")

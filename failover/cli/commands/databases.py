@@ -56,7 +56,10 @@ def database_promote(
 ) -> int:
     """Promote a standby database after the writer was lost."""
     if not accept_loss:
-        sentence = "a promotion may lose writes: `failover database status` says from when. Add --accept-loss to go on"
+        sentence = (
+            "a promotion may lose writes made after the recovery point that `failover "
+            "database status` shows. Add --accept-loss to continue"
+        )
         raise Stop(exit_codes.USAGE, sentence)
     return move(
         api.Planning(
@@ -84,7 +87,7 @@ def database_rejoin(
         bool,
         typer.Option(
             "--watch",
-            help="Wait until the member follows the writer (replicates from the primary). Without --discard, change nothing.",
+            help="Wait until the old primary replicates from the current primary. Without --discard, change nothing.",
         ),
     ] = False,
     reason: Reason = "",
@@ -129,6 +132,6 @@ def _watch_the_commands(move: MoveCommand, name: str, member: str) -> int:
     from failover.cli.actions.rebuilding import watch_member
 
     render.print_message(
-        "\nType those commands in another terminal. This one watches the result; Ctrl-C ends only that."
+        "\nType those commands in another terminal. This terminal watches the result; Ctrl-C only stops watching."
     )
     return watch_member(move.place, name, member)

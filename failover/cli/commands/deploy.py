@@ -36,7 +36,7 @@ Replace = Annotated[
     typer.Option(
         "--replace",
         metavar="KIND/NAME",
-        help="Delete and create this object where an immutable field has changed, cluster by cluster.",
+        help="Delete and recreate this object, one cluster at a time, where an immutable field has changed.",
     ),
 ]
 AllAtOnce = Annotated[
@@ -74,7 +74,7 @@ def deploy(
 ) -> int:
     """Create and update an application's objects in all its clusters, and divide its replicas among them."""
     if kubeconfig and not grant:
-        raise Stop(USAGE, "--kubeconfig is for --grant: a deploy itself uses failover's own credentials")
+        raise Stop(USAGE, "--kubeconfig requires --grant: the deploy itself uses failover's own credentials")
     request = api.Planning(
         kind="deploy",
         reason=reason,
@@ -159,7 +159,7 @@ def prune(
     override: Overrides = None,
     strict: Strict = False,
 ) -> int:
-    """Delete what `failover get` calls extra: objects that failover created and that no manifest names any more."""
+    """Delete objects that failover created but that are no longer in any manifest. `failover get` lists them as extra."""
     return move(
         api.Planning(
             kind="prune",
@@ -182,7 +182,7 @@ def diff(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Show what `failover deploy` would change, by the clusters' own dry run. Exit with 2 if a cluster differs from the manifests."""
+    """Show what `failover deploy` would change, using a server-side dry run. Exit with 2 if a cluster differs from the manifests."""
     from failover.cli.views.plan import show_plan
 
     answer = _planned(

@@ -15,12 +15,17 @@ from failover.model import api
 @drill_app.command("run")
 def drill_run(
     name: Annotated[
-        str, typer.Argument(metavar="[NAME]", help="A Drill of the policy; needed if there are several.")
+        str,
+        typer.Argument(
+            metavar="[NAME]", help="Name of a Drill in the policy; required if there are several."
+        ),
     ] = "",
     domain: Annotated[
         str,
         typer.Option(
-            "--domain", metavar="DOMAIN", help="One of the drill's domains. Default: the next in turn."
+            "--domain",
+            metavar="DOMAIN",
+            help="One of the drill's domains. Default: the next in the rotation.",
         ),
     ] = "",
     dry_run: DryRun = False,
@@ -56,7 +61,8 @@ def drill_report(
     drill: Annotated[
         str,
         typer.Argument(
-            metavar="[ID|NAME|last]", help="A drill, the last of this name, or the `last` of all."
+            metavar="[ID|NAME|last]",
+            help="A drill ID, a Drill name (for its latest drill), or `last` (the latest of all).",
         ),
     ] = "last",
     state: State = None,

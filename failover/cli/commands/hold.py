@@ -51,9 +51,13 @@ def _outcome(verb: str, answer: dict[str, Any]) -> str:
     if verb == "pause":
         return f"automation is paused {paused_by(answer['paused'])}; `failover resume` starts it again"
     if verb == "resume":
-        return f"ended: {', '.join(answer['ended'])}" if answer["ended"] else "nothing held automation back"
+        return (
+            f"ended: {', '.join(answer['ended'])}"
+            if answer["ended"]
+            else "nothing to resume: automation was not paused or blocked"
+        )
     if "accepted" in answer:
-        return f"{answer['cluster']} is now the cluster whose kube-system has UID {answer['accepted']}"
+        return f"accepted the new identity of cluster {answer['cluster']}: its kube-system has UID {answer['accepted']}"
     return ", ".join(f"{word}: {target}" for word, target in answer.items() if isinstance(target, str))
 
 
@@ -89,6 +93,8 @@ def ack(
 
 
 app.command(
-    "cordon", rich_help_panel=RULE, help="Move no replicas to a domain, or ignore the votes of a vantage."
+    "cordon",
+    rich_help_panel=RULE,
+    help="Stop placing new replicas in a domain, or ignore the votes of a vantage.",
 )(_with_target(api.CORDON))
 app.command("uncordon", rich_help_panel=RULE, help="End a cordon.")(_with_target(api.UNCORDON))

@@ -32,12 +32,16 @@ AdoptInstallation = Annotated[
     bool,
     typer.Option(
         "--adopt",
-        help="After an earlier installation: allow changes and adopt the DNS records, without asking.",
+        help="When reinstalling: unblock changes and adopt the earlier installation's DNS records, without asking.",
     ),
 ]
 OlderFiles = Annotated[
     list[str] | None,
-    _option("--older-file", "NAME", "Deliver this key or kubeconfig, although it was replaced before."),
+    _option(
+        "--older-file",
+        "NAME",
+        "Send this key or kubeconfig to the controllers even though a newer version has replaced it.",
+    ),
 ]
 RestoreOverrides = Annotated[
     list[str] | None,
@@ -54,7 +58,11 @@ def install(
     context: ControllerContexts = None,
     image: Annotated[
         list[str] | None,
-        _option("--image", "[CLUSTER=]IMAGE", "A new image upgrades. Default: the running image."),
+        _option(
+            "--image",
+            "[CLUSTER=]IMAGE",
+            "Container image; a new image starts an upgrade. Default: the running image.",
+        ),
     ] = None,
     address: Annotated[
         list[str] | None,
@@ -62,7 +70,11 @@ def install(
     ] = None,
     values: Annotated[
         list[str] | None,
-        _option("--values", "[CLUSTER=]FILE", "Values for the chart. They stay until you give others."),
+        _option(
+            "--values",
+            "[CLUSTER=]FILE",
+            "Helm values for the chart. Later installs reuse them until you pass new ones.",
+        ),
     ] = None,
     vantage: Annotated[
         list[str] | None,
@@ -86,12 +98,19 @@ def install(
     older_file: OlderFiles = None,
     override: RestoreOverrides = None,
     print_to: Annotated[
-        Path | None, _option("--print", "DIR", "Write values and manifests there, and change nothing.")
+        Path | None,
+        _option("--print", "DIR", "Write Helm values and manifests to this directory, and change nothing."),
     ] = None,
     gitops: Annotated[
-        bool, typer.Option("--gitops", help="Another tool applies what --print writes: do all the rest.")
+        bool,
+        typer.Option(
+            "--gitops",
+            help="Let a GitOps tool apply the output of --print, and perform only the remaining steps.",
+        ),
     ] = False,
-    timeout: Annotated[int, typer.Option("--timeout", metavar="SECONDS", min=1, help="For each wait.")] = 300,
+    timeout: Annotated[
+        int, typer.Option("--timeout", metavar="SECONDS", min=1, help="Timeout for each step that waits.")
+    ] = 300,
     yes: Yes = False,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
@@ -137,7 +156,7 @@ def uninstall(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Remove failover's releases from the clusters. Applications keep running."""
+    """Remove failover's Helm releases from the clusters. Applications keep running."""
     from failover.cli.install.uninstaller import uninstall as remove
 
     raise Stop(
@@ -153,7 +172,7 @@ def uninstall(
 
 @app.command(rich_help_panel=LOOK)
 def runbook(name: Annotated[str, typer.Argument(metavar="NAME", show_default=False)] = "") -> None:
-    """Print a runbook; without a name, their list."""
+    """Print a runbook, or list the runbooks if no name is given."""
     from failover.cli.suggestions import no_such
     from failover.shipped import RUNBOOKS, find_runbook
 
@@ -184,4 +203,4 @@ def unpack(
         shutil.copytree(getattr(shipped, what.name), folder, copy_function=shutil.copyfile)
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{folder} cannot be written: {error.strerror or error}") from None
-    render.line(f"{folder} has {', '.join(sorted(one.name for one in folder.iterdir()))}")
+    render.line(f"unpacked into {folder}: {', '.join(sorted((one.name for one in folder.iterdir())))}")

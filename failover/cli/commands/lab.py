@@ -19,9 +19,11 @@ def lab_run(
         str, typer.Argument(metavar="SCENARIO", help="A name (see `lab list`) or a YAML file.")
     ],
     output: Output = render.Format.TABLE,
-    keep: Annotated[Path | None, typer.Option("--keep", help="Work in this directory and leave it.")] = None,
+    keep: Annotated[
+        Path | None, typer.Option("--keep", help="Work in this directory, and keep it afterwards.")
+    ] = None,
 ) -> None:
-    """Play a scenario and report on it. Exit with 0 only if everything went as the scenario expects."""
+    """Run a scenario and report on it. Exit with 0 only if everything went as the scenario expects."""
     from failover.lab.play import play
 
     raise Stop(
@@ -52,7 +54,10 @@ def lab_up(
     ] = None,
     weights: Annotated[
         bool,
-        typer.Option("--weights", help="Weighted records; at route53 with prepare: true, for `dns prepare`."),
+        typer.Option(
+            "--weights",
+            help="Use weighted DNS records. With route53, also set `prepare: true`, so that you can try `dns prepare`.",
+        ),
     ] = False,
     steer: Annotated[
         bool,
@@ -64,16 +69,22 @@ def lab_up(
     controllers: Annotated[
         int | None,
         typer.Option(
-            "--controllers", help="1, or 3 with `--store etcd`: one in each region.", show_default=False
+            "--controllers",
+            help="Number of controllers: 1, or 3 (one per region) with `--store etcd`.",
+            show_default=False,
         ),
     ] = None,
     store: Annotated[
-        str, typer.Option("--store", metavar="KIND", help="sqlite, or etcd: a member in each region.")
+        str,
+        typer.Option(
+            "--store", metavar="KIND", help="State store: sqlite, or etcd (one etcd member per region)."
+        ),
     ] = "sqlite",
     vantages: Annotated[
         int,
         typer.Option(
-            "--vantages", help="5, or 3 with `--store etcd`: only the controllers, as after `install`."
+            "--vantages",
+            help="Number of vantages: 5, or 3 with `--store etcd` (only the controllers probe, as after `install`).",
         ),
     ] = 5,
     distance: Annotated[
@@ -82,7 +93,9 @@ def lab_up(
     ] = "",
     database: Annotated[
         bool,
-        typer.Option("--database", help="Add a database with its primary in north and a standby in south."),
+        typer.Option(
+            "--database", help="Add a database with its primary in north and a standby database in south."
+        ),
     ] = False,
     drill: Annotated[bool, typer.Option("--drill", help="Add the Drill `monthly`.")] = False,
 ) -> None:
@@ -91,10 +104,14 @@ def lab_up(
 
     etcd, milliseconds = store == "etcd", re.fullmatch("([0-9]{1,3})ms", distance or "0ms")
     if store not in ("sqlite", "etcd") or controllers not in (None, 3 if etcd else 1):
-        raise Stop(exit_codes.USAGE, "a lab has one controller on sqlite, or `--controllers 3 --store etcd`")
+        raise Stop(
+            exit_codes.USAGE,
+            "a lab supports either one controller on sqlite, or `--controllers 3 --store etcd`",
+        )
     if milliseconds is None or (distance and not etcd):
         raise Stop(
-            exit_codes.USAGE, "--distance goes with `--store etcd`, and is below a second, such as 80ms"
+            exit_codes.USAGE,
+            "--distance requires `--store etcd` and a value in milliseconds below one second, such as 80ms",
         )
     up(
         directory,
@@ -127,8 +144,8 @@ def lab_fault(
         str,
         typer.Argument(
             metavar="TARGET",
-            help="A domain; vantage:domain for a path; primary or secondary for a name server; a provider, such as route53, "
-            "for a DNS provider.",
+            help="What to break: usually a domain. For `path`: vantage:domain. For `name-server`: primary "
+            "or secondary. For `dns-provider`: a provider, such as route53.",
         ),
     ],
     off: Annotated[bool, typer.Option("--off", help="End the fault.")] = False,
@@ -142,7 +159,10 @@ def lab_fault(
     ] = None,
     directory: Annotated[
         Path,
-        typer.Option("--lab", help="The lab's directory, unless its state or its client file is exported."),
+        typer.Option(
+            "--lab",
+            help="The lab's directory. Not needed if $FAILOVER_STATE or $FAILOVER_CONFIG points to the lab.",
+        ),
     ] = Path("failover-lab"),
 ) -> None:
     """Switch a fault on or off in a running lab."""
@@ -170,7 +190,7 @@ def _options(words: list[str]) -> dict[str, Any]:
     for word in words:
         name, given, value = word.partition("=")
         if not given or not name:
-            raise Stop(exit_codes.USAGE, f"--set {word}: NAME=VALUE is asked for")
+            raise Stop(exit_codes.USAGE, f"--set {word}: expected NAME=VALUE")
         try:
             found[name] = json.loads(value)
         except ValueError:
@@ -187,24 +207,26 @@ def lab_list() -> None:
 
 
 Kinds = Annotated[
-    list[str] | None, typer.Option("--faults", help="Only this kind of fault; may be given again.")
+    list[str] | None, typer.Option("--faults", help="Inject only this kind of fault (repeatable).")
 ]
 ScenarioOption = Annotated[
     str | None,
     typer.Option(
-        "--scenario", metavar="NAME", help="Play a scripted scenario: a name (see --list), or a YAML file."
+        "--scenario", metavar="NAME", help="Run a scripted scenario: a name (see --list), or a YAML file."
     ),
 ]
 SaveOption = Annotated[
     Path | None,
-    typer.Option("--save", metavar="FILE", help="With --seed: keep fleet and faults in a file."),
+    typer.Option(
+        "--save", metavar="FILE", help="With --seed: save the simulated fleet and its faults to a file."
+    ),
 ]
 UnfixedOption = Annotated[
     Path | None,
     typer.Option(
         "--unfixed",
         metavar="FILE",
-        help="Seeds with known findings: they are counted, and do not fail the sweep.",
+        help="File of seeds with known failures, which are counted but do not fail the command.",
     ),
 ]
 Digests = Annotated[
@@ -234,14 +256,25 @@ Hours = Annotated[
 def simulate(
     seeds: Annotated[
         str | None,
-        typer.Option("--seeds", metavar="A..B", help="Which seeds; N means 1..N (default 1..100)."),
+        typer.Option(
+            "--seeds",
+            metavar="A..B",
+            help="Range of random seeds to simulate; N means 1..N (default 1..100).",
+        ),
     ] = None,
-    seed: Annotated[int | None, typer.Option("--seed", help="Play one seed and say what it did.")] = None,
+    seed: Annotated[
+        int | None, typer.Option("--seed", help="Simulate one seed and show what happened.")
+    ] = None,
     faults: Kinds = None,
     scenario: ScenarioOption = None,
-    log: Annotated[bool, typer.Option("--log", help="With --seed or --scenario: the whole log.")] = False,
+    log: Annotated[
+        bool, typer.Option("--log", help="With --seed or --scenario: print the whole log.")
+    ] = False,
     shrink: Annotated[
-        bool, typer.Option("--shrink", help="With --seed or --story: the fewest faults that still fail.")
+        bool,
+        typer.Option(
+            "--shrink", help="With --seed or --story: find the fewest faults that reproduce the failure."
+        ),
     ] = False,
     save: SaveOption = None,
     story: Annotated[
@@ -252,11 +285,11 @@ def simulate(
     hours: Hours = 0.0,
     digests: Digests = None,
     unfixed: UnfixedOption = None,
-    list_scenarios: Annotated[bool, typer.Option("--list", help="Name the scripted scenarios.")] = False,
-    list_faults: Annotated[bool, typer.Option("--list-faults", help="Name every kind of fault.")] = False,
+    list_scenarios: Annotated[bool, typer.Option("--list", help="List the scripted scenarios.")] = False,
+    list_faults: Annotated[bool, typer.Option("--list-faults", help="List every kind of fault.")] = False,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Play the controller in simulated fleets under random faults, and check every invariant."""
+    """Run the controller in simulated fleets under random faults, and check every invariant."""
     from failover.cli.actions import simulation
 
     if list_faults:

@@ -1,4 +1,4 @@
-"""The commands that only look: `status`, `explain`, `survivability`, `history`, `report`, `audit`, `probe`."""
+"""The read-only commands: `status`, `explain`, `survivability`, `history`, `report`, `audit`, `probe`."""
 
 from enum import StrEnum
 from typing import Annotated
@@ -36,7 +36,7 @@ def status(
         bool, typer.Option("--exit-code", help="Exit with 3 if something is not healthy.")
     ] = False,
 ) -> None:
-    """Show problems, the work on them, and the decisions that wait for you. Works without a controller too."""
+    """Show current problems, runs in progress, and decisions that wait for you. Works without a controller too."""
     from failover.cli.actions.status import status as show
 
     show(place_of(state), output=output, watch=watch, exit_code=exit_code)
@@ -48,7 +48,7 @@ def explain(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Why a domain or an application is in its state: every vote, the rules, and what would change the verdict."""
+    """Explain the health of a domain or an application: every vote, the rules, and what would change the verdict."""
     from failover.cli.actions.status import read_status
     from failover.cli.views.explain import explain as write
     from failover.store.status_reading import of_this_version
@@ -100,7 +100,7 @@ def report(
     state: State = None,
     output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
-    """How a run went: seconds of each phase, replicas, DNS records, timeline."""
+    """Show a run's report: the duration of each phase, replicas, DNS records and timeline."""
     from failover.cli.actions.history import show_report, write_report_page
 
     if output is ReportFormat.HTML:
@@ -121,9 +121,10 @@ def audit_verify(
         ),
     ] = None,
 ) -> None:
-    """Check the hash chain of the journal, and name the first entry that does not fit.
+    """Check the hash chain of the journal, and report the first entry that breaks it.
 
-    The chain alone cannot show that its last entries were removed. Note the head that this prints, and pass it as --anchor later.
+    The chain alone cannot show that its last entries were removed. Save the head that this prints, and pass it as --anchor
+    later.
     """
     from failover.cli.actions.history import verify_chain
 

@@ -24,9 +24,13 @@ def init(
     context: Contexts,
     example: Annotated[
         str,
-        typer.Option("--example", metavar="NAME", help="Add an application of this name: nginx, 9 replicas."),
+        typer.Option(
+            "--example", metavar="NAME", help="Add an example application with this name: nginx, 9 replicas."
+        ),
     ] = "",
-    fleet: Annotated[str, typer.Option("--fleet", help="Name of the fleet; by default this machine's.")] = "",
+    fleet: Annotated[
+        str, typer.Option("--fleet", help="Name of the fleet. Default: this machine's name.")
+    ] = "",
     region: Annotated[str, typer.Option("--region", help="Default: read from the cluster's nodes.")] = "",
     namespaces: Namespaces = False,
     kubeconfig: KubeconfigOption = "",
@@ -153,12 +157,13 @@ def rotate_tokens(
 def unjoin(
     cluster: Annotated[str, typer.Argument(metavar="CLUSTER")],
     gone: Annotated[
-        bool, typer.Option("--gone", help="Forget a cluster that cannot be asked and will never return.")
+        bool, typer.Option("--gone", help="Forget a cluster that is unreachable and will never return.")
     ] = False,
     cascade: Annotated[
         bool,
         typer.Option(
-            "--cascade", help="First delete the objects that failover created there. Shows them and asks."
+            "--cascade",
+            help="First delete the objects that failover created in the cluster. Lists them and asks for confirmation.",
         ),
     ] = False,
     with_data: WithData = False,
@@ -167,7 +172,9 @@ def unjoin(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Take a cluster out of the fleet. Its workloads keep running, unless you say `--cascade`. Exit with 4 while something still needs it."""
+    """Take a cluster out of the fleet. Its workloads keep running, unless you pass `--cascade`. Exit with 4 if the cluster is
+    still in use.
+    """
     from failover.cli.membership.departure import UnjoinOptions
     from failover.cli.membership.departure import unjoin as let_go
 
@@ -181,7 +188,7 @@ def unjoin(
 
 
 def _seconds(text: str) -> int | None:
-    """The length of a duration; None for none."""
+    """Parse a duration into seconds. Returns None for an empty string."""
     if not text:
         return None
     from failover.policy.fields import parse_duration

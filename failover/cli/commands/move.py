@@ -84,9 +84,12 @@ def plan(
 
     place = place_of(state, policies)
     if sum(map(bool, (of_run, domain, assume_down, rebalance))) != 1:
-        raise Stop(exit_codes.USAGE, "name a DOMAIN, or a run by --run, or use --assume-down or --rebalance")
+        raise Stop(exit_codes.USAGE, "specify exactly one of DOMAIN, --run, --assume-down or --rebalance")
     if of_run and (keep_running or connection_drain is not None):
-        raise Stop(exit_codes.USAGE, "--run shows the plan that a run has; no option can change that plan")
+        raise Stop(
+            exit_codes.USAGE,
+            "--run shows an existing run's plan, which --keep-running and --connection-drain cannot change",
+        )
     if of_run:
         answer = plan_of_run(place, of_run)
     else:
@@ -119,7 +122,7 @@ def apply(
     policies: Policies = None,
     take_over: TakeOver = False,
 ) -> None:
-    """Carry out a plan that `failover plan --out` saved, if all that it assumes still holds."""
+    """Carry out a plan that `failover plan --out` saved, if its assumptions still hold."""
     from failover.cli.client.sending import command
     from failover.cli.planfile import read_plan
     from failover.cli.run_plan import confirm, finish
@@ -197,7 +200,7 @@ def rebalance(
     application: Applications = None,
     connection_drain: ConnectionDrain = None,
 ) -> int:
-    """Move running replicas to where the placement rules want them now."""
+    """Redistribute running replicas according to the current placement rules."""
     return move(
         api.Planning(
             kind="rebalance",
@@ -227,7 +230,7 @@ def approve(
     place = place_of(state, policies, take_over)
     answer = plan_of_run(place, run)
     if answer["run"]["state"] != "awaiting-approval":
-        raise Stop(exit_codes.USAGE, f"run {run} does not wait for approval: it is {answer['run']['state']}")
+        raise Stop(exit_codes.USAGE, f"run {run} is not waiting for approval: it is {answer['run']['state']}")
     show_plan(answer, render.Format.TABLE)
     confirm(place, domain_of(answer["plan"]), yes=yes)
     _act_on_run(api.APPROVE, api.Approving(run=run, reason=reason, hash=answer["hash"]), place, wait=wait)

@@ -18,7 +18,9 @@ def notify_test(
     ] = "",
     hold: Annotated[
         int,
-        typer.Option("--hold", metavar="SECONDS", min=0, max=240, help="Time until the test is resolved."),
+        typer.Option(
+            "--hold", metavar="SECONDS", min=0, max=240, help="Time until the test alert is resolved."
+        ),
     ] = 2,
     state: State = None,
     policies: Policies = None,
@@ -41,7 +43,7 @@ def dashboard(
         typer.Option(
             "--listen",
             metavar="HOST:PORT",
-            help="Any address but loopback needs TLS, and a password or users.",
+            help="Address to listen on. A non-loopback address requires TLS, and either a password or users in the policy.",
         ),
     ] = "127.0.0.1:7480",
     certificate: Annotated[Path | None, typer.Option("--tls-cert", help="Certificate chain, PEM.")] = None,
@@ -53,12 +55,15 @@ def dashboard(
         typer.Option("--password-file", help="File with the password that browsers must give, mode 0600."),
     ] = None,
     login: Annotated[
-        bool, typer.Option("--login", help="Ask for a user's token also on loopback, as behind a proxy.")
+        bool,
+        typer.Option(
+            "--login", help="Require a user's token even on a loopback address, for example behind a proxy."
+        ),
     ] = False,
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
-    """Serve the live page, until Ctrl-C. It only reads, and works while the controller is dead."""
+    """Serve the live status page until Ctrl-C. The page is read-only, and works while the controller is down."""
     from failover.cli.processes import run_dashboard, supervise
 
     supervise(health, json_logs=log_format is LogFormat.JSON)

@@ -42,7 +42,7 @@ def user_add(
         typer.Option(
             "--controller",
             metavar="URL",
-            help="https://… (repeatable). Default: those of your own client file.",
+            help="Controller address, https://… (repeatable). Default: the addresses in your own client file.",
         ),
     ] = None,
     ca_file: Annotated[
@@ -50,7 +50,9 @@ def user_add(
     ] = None,
     application: Annotated[
         list[str] | None,
-        typer.Option("--application", "-a", help="The user changes only this application (repeatable)."),
+        typer.Option(
+            "--application", "-a", help="Allow the user to change only this application (repeatable)."
+        ),
     ] = None,
     expires: Annotated[
         str, typer.Option("--expires", metavar="DATE", help="When the user's token expires.")
@@ -59,7 +61,7 @@ def user_add(
     out: Annotated[Path | None, typer.Option("--out", help="The client file. Default: NAME.config.")] = None,
     policies: Policies = None,
 ) -> None:
-    """Write a User document into the policies, and a client file to hand over."""
+    """Add a User document to the policies, and write a client file to give to that user."""
     from failover.cli.users import add_user
 
     add_user(
@@ -77,7 +79,7 @@ def user_add(
 
 @policy_app.command("diff")
 def policy_diff(directory: Folder = None, state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Show how a folder differs from the controller's policy, and the consequences of a push. Exit with 2 if it does."""
+    """Show how a folder differs from the controller's policy, and the consequences of a push. Exit with 2 if they differ."""
     from failover.cli.pushing import diff
 
     raise Stop(diff(_with_folder(state, directory), output))
@@ -153,9 +155,7 @@ def policy_history(state: State = None, output: Output = render.Format.TABLE) ->
 def policy_rollback(
     revision: Annotated[
         int,
-        typer.Argument(
-            metavar="REVISION", min=0, help="The one before the last by default.", show_default=False
-        ),
+        typer.Argument(metavar="REVISION", min=0, help="Default: the previous revision.", show_default=False),
     ] = 0,
     reason: Reason = "",
     yes: Yes = False,
@@ -164,7 +164,7 @@ def policy_rollback(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Put an earlier revision in force again, after showing the consequences. Users and token digests stay as they are."""
+    """Reactivate an earlier policy revision, after showing the consequences. Users and token digests stay as they are."""
     from failover.cli.pushing import rollback
 
     rollback(
