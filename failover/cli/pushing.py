@@ -24,9 +24,9 @@ RENDERING = ("manifests", "namespace", "values", "jobs", "replicas", "overrides"
 
 
 def both_policies(place: Place, edits: Mapping[str, str] | None = None) -> tuple[InForce, Bundle]:
-    """The controller's policy and the folder's. Raises PolicyError for anything that is wrong in the folder.
+    """Return the controller's policy and the local folder's. Raises PolicyError if the folder is invalid.
 
-    `edits`: texts that `failover install` has checked and will write, by file.
+    `edits`: new file contents, by file, that `failover install` has checked but not yet written.
     """
     result = written_policy(place, with_teams=False, all_problems=True, vantages_follow=bool(edits))
     result = replace(result, texts={**result.texts, **(edits or {})})
@@ -45,7 +45,8 @@ def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> N
         if changed := [key for key in RENDERING if old[name]["spec"].get(key) != new[name]["spec"].get(key)]:
             raise Stop(
                 exit_codes.ERROR,
-                f"{name}: a change of `{changed[0]}` needs its folder of manifests, and {new[name]['spec']['manifests']} is not here",
+                f"{name}: a change of `{changed[0]}` needs its folder of manifests, but "
+                f"{new[name]['spec']['manifests']} was not found on this machine",
             )
 
 
@@ -54,7 +55,9 @@ def diff(place: Place, output: render.Format) -> int:
     changes = foreseen_changes(place, held.bundle, bundle)
     show_changes(changes, output)
     if not held.key and any(item.secret for one in bundle.manifests for item in one.objects):
-        render.print_message("the values of Secrets were not compared: only those who may push can")
+        render.print_message(
+            "the values of Secrets were not compared: that requires permission to push the policy"
+        )
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
 
 
@@ -73,7 +76,7 @@ def _consequences(place: Place, before: Bundle, after: Bundle) -> list[api.Data]
             load_bundle(replace(bundle, teams=fetch_policy(place).teams)).policy for bundle in (before, after)
         )
     except (Stop, PolicyError) as error:
-        render.print_message(f"the consequences are not known: {error}")
+        render.print_message(f"cannot determine the consequences of this change: {error}")
         return []
     return [to_plain(one) for one in consequences_of(old, new, stakes.moves, stakes.owned)]
 
@@ -117,7 +120,7 @@ def rollback(
     revision = revision or held.revision - 1
     bundle = rolled_back(fetch_policy(place, revision).bundle, held.bundle)
     render.print_message(
-        f"this goes back to revision {revision}; users and token digests stay as they are, and nothing is deployed"
+        f"rolling back to revision {revision}; users and token digests stay as they are, and nothing is deployed"
     )
     reason = f"back to revision {revision}{f': {reason}' if reason else ''}"
     _replace(place, held, bundle, reason=reason, yes=yes, dry_run=dry_run, undoes=undoes, output=output)
@@ -142,7 +145,7 @@ def _replace(
         request = replace(request, undoes=undoes)
     for last in command(place, api.POLICY_HISTORY, api.Nothing(), read_only=True)["results"][-1:]:
         said = f"{last['by']} at {last['at'][:19].replace('T', ' ')} UTC: {last['reason']}".rstrip(": ")
-        render.print_message(f"this replaces all of revision {last['number']}, by {said}")
+        render.print_message(f"this replaces all of revision {last['number']}, pushed by {said}")
     checked = command(place, api.POLICY_CHECK, request, read_only=True)
     foreseen = checked.get("consequences", [])
     show_changes(with_consequences(changes_between(held.bundle, bundle), foreseen, held.bundle), output)
@@ -151,19 +154,21 @@ def _replace(
     for warning in checked["warnings"]:
         render.print_message(warning)
     if kept := [push.application for push in held.teams if push.application not in undoes]:
-        render.print_message(f"the teams' pushes of {some(kept)} stay in force")
+        render.print_message(f"the versions of {some(kept)} that teams pushed stay in force")
     if dry_run or (bundle == held.bundle and held.revision and not undoes):
         return
     confirm(place, next(iter(documents_by_name(bundle, "Fleet"))), yes=yes, what="push this policy")
     pushed = command(place, api.POLICY_PUSH, request)
-    state = "is stored; a controller follows it from its start" if pushed.get("alone") else "is in force"
+    state = "is stored, and takes effect when a controller starts" if pushed.get("alone") else "is in force"
     render.print_message(f"revision {pushed['revision']} {state} (generation {pushed['generation']})")
     _tell(
         [one for one in pushed.get("consequences", ()) if one not in foreseen]
     )  # a move may have begun meanwhile
     old = {one.application: one for one in held.bundle.manifests}
     if changed := [one.application for one in bundle.manifests if old.get(one.application) != one]:
-        render.print_message(f"`failover deploy` brings the manifests of {some(changed)} into their clusters")
+        render.print_message(
+            f"run `failover deploy` to apply the manifests of {some(changed)} to their clusters"
+        )
 
 
 def _tell(consequences: list[api.Data]) -> None:
@@ -181,13 +186,13 @@ def get(place: Place, revision: int, output: render.Format) -> None:
     if outside := [name for name in held.bundle.files if not stays_inside(name)]:
         raise Stop(
             exit_codes.ERROR,
-            f"nothing was written: the policy has a file {outside[0]!r}, which leads out of the folder",
+            f"nothing was written: the policy has a file {outside[0]!r}, whose path points outside the folder",
         )
     try:
         if folder.exists() and any(folder.iterdir()):
             raise Stop(
                 exit_codes.USAGE,
-                f"{folder} is not empty: name another folder, or compare this one by `failover policy diff`",
+                f"{folder} is not empty: choose another folder, or compare this one with `failover policy diff`",
             )
         for name, text in held.bundle.files.items():
             _write(folder / name, text)
@@ -200,7 +205,8 @@ def get(place: Place, revision: int, output: render.Format) -> None:
     render.print_message(f"{counted(len(held.bundle.files), 'file')} of {origin} are in {folder}")
     if held.bundle.manifests:
         render.print_message(
-            "manifests are stored rendered, and were not written: a push from this folder leaves them as they are"
+            "manifests were not written, because only their rendered form is stored. A push "
+            "from this folder leaves the stored manifests unchanged"
         )
 
 
@@ -215,7 +221,7 @@ def history(place: Place, output: render.Format) -> None:
     if render.data(found, output):
         return
     if not found:
-        render.line("no policy was pushed: the controller follows a folder")
+        render.line("no policy was pushed: the controller reads its policy from a folder")
         return
     rows = [
         [one["number"], one["at"][:19].replace("T", " "), one["by"], one["generation"], one["reason"]]

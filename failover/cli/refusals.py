@@ -19,7 +19,7 @@ def refusal_text(
     *,
     heading: str = REFUSED,
 ) -> str:
-    """The refusals, one rule a line, as text of several lines. `command`: what overrides them all; "" if nothing does."""
+    """Format the refusals, one rule per line. `command`: the command that overrides them all, or "" if there is none."""
     lines = [heading]
     for item in refusals:
         about = f"{item['application']}: " if item["application"] else ""
@@ -28,14 +28,14 @@ def refusal_text(
     firm = sorted({item["code"] for item in refusals if not item["overridable"]} - WITH_OWN_REMEDY)
     if command:
         lines += [f"  {line}" for line in further_rules(also_overridden)]
-        lines.append(f"  to carry it out all the same: {command}")
+        lines.append(f"  to proceed anyway: {command}")
     elif firm:
         lines.append(f"  {', '.join(firm)} cannot be overridden")
     return "\n".join(lines)
 
 
 def further_rules(reasons: Sequence[str]) -> list[str]:
-    """The lines about rules that an offered command overrides, and that no refusal on the screen names."""
+    """List the additional rules that the suggested command overrides, beyond the refusals shown."""
     return ["the command below also overrides:", *(f"  {one}" for one in reasons)] if reasons else []
 
 

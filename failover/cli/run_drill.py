@@ -20,7 +20,7 @@ from failover.model.drills import DRILL_PREFIX, DRILLS
 from failover.model.ports import StoreReader
 
 EXIT_CODES = {"passed": exit_codes.DONE, "failed": exit_codes.UNHEALTHY, "refused": exit_codes.REFUSED}
-HOW_TO_GO_ON = "Watch it: `failover drill list`. Turn it home: `failover drill stop`."
+HOW_TO_GO_ON = "To watch the drill: `failover drill list`. To stop it and fail back: `failover drill stop`."
 
 
 def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, output: render.Format) -> int:
@@ -34,7 +34,7 @@ def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, 
     elif not yes:
         with redirect_stdout(sys.stderr):
             show_drill_plan(planned, render.Format.TABLE)
-    confirm(place, planned["domain"], yes=yes, what="play this drill")
+    confirm(place, planned["domain"], yes=yes, what="run this drill")
     after = journal_head(place)
     confirmed = api.Drilling(name=planned["name"], domain=planned["domain"], reason=request.reason)
     try:
@@ -47,7 +47,7 @@ def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, 
     if not render.is_machine_format(output):
         render.line()
     show_drill(made, output)
-    print_message(f"as one file: `failover drill report {made.id} -o html`")
+    print_message(f"to get this report as one file: `failover drill report {made.id} -o html`")
     return EXIT_CODES.get(made.outcome, exit_codes.PARTIAL)
 
 
@@ -62,18 +62,21 @@ def _follow(place: Place, drill: str, after: int) -> None:
                     alive_at = time.monotonic()
                 elif time.monotonic() - alive_at > dead_s:
                     raise Stop(
-                        exit_codes.PARTIAL, "no controller is active. The next one goes on or turns home"
+                        exit_codes.PARTIAL,
+                        "there is no leader. The next leader will continue the drill or fail back",
                     )
                 time.sleep(follow_run.REMOTE_EVERY_S)
     except Stop as stop:
         why = stop.sentence.removeprefix(follow_run.UNCHANGED)
-        raise Stop(exit_codes.PARTIAL, f"drill {drill} was started, and cannot be followed: {why}") from None
+        raise Stop(
+            exit_codes.PARTIAL, f"drill {drill} was started, but its progress cannot be followed: {why}"
+        ) from None
     except KeyboardInterrupt:
         raise Stop(exit_codes.INTERRUPTED, f"\ndrill {drill} continues. {HOW_TO_GO_ON}") from None
 
 
 class DrillFollower:
-    """Prints the new entries of one drill and its runs, and the pauses that hold it."""
+    """Prints new journal entries of one drill and its runs, and any pause or resume of automation."""
 
     def __init__(self, reader: StoreReader, drill: str, after: int) -> None:
         self._reader, self._drill, self._seen = reader, drill, after
@@ -81,7 +84,7 @@ class DrillFollower:
         self._runs = set[str]()
 
     def poll(self) -> bool:
-        """Whether the drill has ended."""
+        """Print the new entries, and return whether the drill has ended."""
         for row in self._reader.entries(after=self._seen):
             self._seen, event = row["sequence"], row["entry"]
             if event["kind"] == "run-opened" and event["actor"] == f"{DRILL_PREFIX}{self._drill}":
@@ -100,4 +103,4 @@ def stop_drill(place: Place, reason: str, output: render.Format) -> None:
     if not render.data(answer, output):
         render.paragraph(f"drill {answer['drill']}: {answer['sentence']}")
     if answer.get("alone"):
-        print_message("only a running controller brings it home: start one")
+        print_message("the drill cannot fail back until a controller is running: start one")

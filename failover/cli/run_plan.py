@@ -26,7 +26,7 @@ SENT_FOR_A_RUN = api.Planning(
 SENT_FOR_A_PLAN = api.Planning(
     domain="", overrides=(), applications=(), moves=0, replace=(), assume_down=(), looks=False
 )
-"""These fields are sent also where the command leaves them empty."""
+"""These fields are sent even if the command leaves them empty."""
 
 
 def confirmed_name(plan: Row) -> str:
@@ -103,14 +103,14 @@ def move(
             if dry_run:
                 render.data(answer, output)
                 render.print_message(
-                    "nothing was granted; the changes of the deploy can be shown once it has these rights"
+                    "nothing was granted; the changes of the deploy can be shown only after these permissions are granted"
                 )
                 return exit_codes.DONE
-            confirm(place, confirmed_name(answer["plan"]), yes=yes, what="grant these rights")
+            confirm(place, confirmed_name(answer["plan"]), yes=yes, what="grant these permissions")
             make_grants(grants)
             answer, if_declined = (
                 _with_new_rights(place, request),
-                "the rights stay, and nothing was deployed",
+                "the permissions remain granted, and nothing was deployed",
             )
         show_plan(answer, output)
         if (code := end_without_run(answer, request.kind, dry_run=dry_run)) is not None:
@@ -123,7 +123,7 @@ def move(
 
 
 def end_without_run(answer: Row, kind: str, *, dry_run: bool) -> int | None:
-    """Tells the outcome of a plan that is refused, empty or only shown, and returns the exit code. None if it is to start."""
+    """Print the outcome of a refused, empty or dry-run plan, and return the exit code. Returns None if a run should start."""
     if answer["refusals"]:
         if answer.get("missing_rights") and "expected_outcome" in answer:
             tell_outcome(answer["expected_outcome"])
@@ -153,7 +153,7 @@ def _with_new_rights(place: Place, request: api.Planning) -> Row:
 
 
 def plan_only(place: Place, request: api.Planning) -> dict[str, Any]:
-    """A plan that is only shown: it takes no lease and overrules no controller."""
+    """Request a plan for display only, without taking the lease from a controller."""
     request = api.Planning(**vars(SENT_FOR_A_PLAN) | vars(request))
     if request.looks and (found := secrets_for(place, request.applications, compare=True, only_warn=True)):
         request = api.Planning(**vars(request), secrets=found)
@@ -173,7 +173,7 @@ def require_understood(request: api.Planning, answer: Row) -> None:
 
 
 def plan_of_run(place: Place, name: str) -> dict[str, Any]:
-    """The plan of a run as the journal has it, with the run's line. The blast radius needs policies that are valid."""
+    """Return a run's plan from the journal, with its status row. The blast radius requires a valid policy."""
     from failover.cli.actions.history import entries_about, find_run
     from failover.controller.status.run_rows import run_row
     from failover.model.errors import PolicyError
@@ -183,7 +183,7 @@ def plan_of_run(place: Place, name: str) -> dict[str, Any]:
     try:
         radius = list(blast_radius(run.plan, policy_of(place).policy))
     except PolicyError:
-        radius = ["the policy files are invalid, so the reach of this plan is unknown"]
+        radius = ["the policy files are invalid, so the blast radius of this plan is unknown"]
     return {
         "plan": json.loads(run.plan.to_json()),
         "hash": run.plan.hash,
@@ -197,12 +197,12 @@ def plan_of_run(place: Place, name: str) -> dict[str, Any]:
 def finish(
     place: Place, answer: Row, *, wait: bool, verb: str = "", after: int = 0, strict: bool = False
 ) -> int:
-    """Follow the run of a command, or say how it ended where it was carried out here. Returns the exit code."""
+    """Follow a command's run, or print its result if it ran in this process. Returns the exit code."""
     run, planned = answer.get("run"), answer.get("expected_outcome")
     if not run:
         if answer.get("owes_more"):
             render.print_message(
-                "no cluster changes now; this is saved, and applied to an unreachable cluster when it returns"
+                "no cluster changes now; the change is saved, and applied to an unreachable cluster when it returns"
             )
         elif planned is None or not planned["missing"]:
             render.print_message("nothing to do")

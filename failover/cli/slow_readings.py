@@ -40,5 +40,5 @@ class SlowReadings:
             self.rounds += 1
             which = "a" if any(name in observed.read_at for name in late) else "the first"
             why = "this machine is busy" if stalled else "no cluster has answered in time"
-            self._tell(f"waiting for {which} reading of {some(late)}: {why}")
+            self._tell(f"waiting for {which} cluster inventory of {some(late)}: {why}")
             await observed.refresh(policy, late, ())

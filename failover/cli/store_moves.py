@@ -32,13 +32,13 @@ FOLLOW_WITHIN_S = 20.0
 
 
 def copy(source: str, target: str, *files: Path | None) -> None:
-    """Raises Stop, StoreError."""
+    """Copy the store between two state directories, or between a state directory and etcd. Raises Stop, StoreError."""
     from failover.store.etcd.copying import from_etcd, to_etcd
     from failover.store.moving import back_up
 
     try:
         if "://" in source and "://" in target:
-            raise UsageError("one of the two has to be a state directory")
+            raise UsageError("either the source or the target has to be a state directory")
         if "://" in source:
             head = asyncio.run(from_etcd(parse_address(source, *files), Path(target), SystemClock()))
         elif "://" in target:
@@ -50,12 +50,15 @@ def copy(source: str, target: str, *files: Path | None) -> None:
     except NoStore as error:
         raise Stop(exit_codes.ERROR, str(error)) from None
     render.line(
-        f"{target} has the store: both journals end at entry {head[0]}{f', hash {head[1][:12]}' if head[0] else ''}"
+        f"copied the store to {target}: both journals end at entry {head[0]}{f', hash {head[1][:12]}' if head[0] else ''}"
     )
 
 
 def backup(place: Place, target: Path, keep: int | None) -> None:
-    """With `keep`, `target` is a folder of backups. Older ones go only once the new one is verified. Raises Stop, StoreError."""
+    """Back up the store to `target`. Raises Stop, StoreError.
+
+    With `keep`, `target` is a folder of backups, and older ones are deleted only after the new one is verified.
+    """
     from failover.store.backups import keep_newest, new_name
 
     directory = target if keep is None else target / new_name()
@@ -72,7 +75,7 @@ def backup(place: Place, target: Path, keep: int | None) -> None:
     render.line(f"{directory} has the backup: its journal is verified, and ends at entry {head}")
     try:
         for older in keep_newest(target, keep) if keep else ():
-            render.line(f"{older} is deleted")
+            render.line(f"deleted the old backup {older}")
     except OSError as error:
         raise Stop(exit_codes.PARTIAL, f"{error.filename} cannot be deleted: {error.strerror}") from None
 
@@ -118,8 +121,8 @@ def in_doubt(stored: str) -> str:
     """Mark a backup's journal as unverified, so that a controller started from it waits for `failover resume` (I28)."""
     people = People.from_json(stored) if stored else People()
     doubt = (
-        f"this store is a backup of {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks what was done since; "
-        "check what was lost, then `failover resume`"
+        f"this store is a backup of {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks "
+        "all later changes; check what was lost, then `failover resume`"
     )
     return replace(people, doubt=people.doubt or doubt).to_json(stored)
 
@@ -141,7 +144,7 @@ def members_of(state: Path) -> tuple[StoreMember, ...]:
 
 
 def detach(place: Place, reason: str, *, yes: bool) -> None:
-    """Raises Stop."""
+    """Detach the last surviving controller from etcd, and wait until it has fenced the fleet. Raises Stop."""
     if (
         place.remote is not None
         and len(found := {one["controller"]: url for url, one in Remote(place.remote).answering().items()})
@@ -149,14 +152,20 @@ def detach(place: Place, reason: str, *, yes: bool) -> None:
     ):
         raise Stop(
             exit_codes.REFUSED,
-            f"refused, nothing was changed: {len(found)} controllers answer ({', '.join(found.values())}), and all but one have to be dead",
+            f"refused, nothing was changed: {len(found)} controllers answer "
+            f"({', '.join(found.values())}), but the store can be detached only if all but one are dead",
         )
     checked = _ask(place, api.STORE_DETACH, api.Detaching(reason=reason))
-    lacks = f" Vantages know of {checked['lacks']} later ones, which it lacks." if checked["lacks"] else ""
+    lacks = (
+        f" Vantages know of {checked['lacks']} later entries, which this controller lacks."
+        if checked["lacks"]
+        else ""
+    )
     render.paragraph(
-        f"Controller {checked['controller']} has the journal up to entry {checked['head']}.{lacks} It will act alone, with epoch "
-        f"{checked['epoch']}, raise every fence, and leave automation paused. It cannot know whether the other controllers are dead or "
-        "only cut off from it. If one still acts, both may change the fleet until the fences are raised."
+        f"Controller {checked['controller']} has the journal up to entry {checked['head']}.{lacks} It will become the "
+        f"leader without etcd, raise every fence to epoch {checked['epoch']}, and leave automation paused. It cannot "
+        "know whether the other controllers are dead or only cut off from it. If another controller is still the "
+        "leader, both may change the fleet until the fences are raised."
     )
     confirm(place, "dead", yes=yes, what="confirm that all other controllers are dead")
     epoch = _ask(place, api.STORE_DETACH, api.Detaching(reason=reason, others_are_dead=True))["epoch"]
@@ -166,51 +175,57 @@ def detach(place: Place, reason: str, *, yes: bool) -> None:
             lacking = (
                 f"the fences of {', '.join(fences['raising'])} are not raised"
                 if fences
-                else "its controller does not act"
+                else "its controller is not the leader"
             )
             raise Stop(
                 exit_codes.PARTIAL, f"the store is detached, but {lacking} yet: see the controller's log"
             )
         time.sleep(0.3)
     later = (
-        f", except those of {', '.join(fences['unreached'])}, which follow when they answer"
+        f", except those of {', '.join(fences['unreached'])}, which will be raised once reachable"
         if fences["unreached"]
         else ""
     )
     render.paragraph(
-        f"The store is detached, and its controller acts. The fences are raised{later}. Automation is paused; your commands work. "
-        "Once etcd has a quorum again, `failover store attach` is the way back: runbooks/store-without-quorum.md"
+        f"The store is detached, and its controller is the leader. The fences are raised{later}. "
+        "Automation is paused; manual commands still work. Once etcd has a quorum again, run `failover "
+        "store attach` to return to etcd: runbooks/store-without-quorum.md"
     )
 
 
 def attach(place: Place, reason: str, *, yes: bool) -> None:
-    """Raises Stop."""
+    """Copy the detached store back to etcd, and wait for a leader and the standby controllers. Raises Stop."""
     checked = _ask(place, api.STORE_ATTACH, api.Attaching(reason=reason))
     more = (
-        " The journal there has entries that the detached store lacks. They no longer count, and are kept in a folder "
-        "`before-attach.N` of this controller's state directory."
+        " The journal in etcd has entries that the detached store lacks. They will no longer be used, and "
+        "are kept in a folder `before-attach.N` of this controller's state directory."
     )
     render.paragraph(
-        f"The detached store of controller {checked['controller']}, with its journal up to entry {checked['head']}, will replace "
-        f"the store in {checked['store']}.{more if checked['etcd_has_more'] else ''} No controller acts while it is copied."
+        f"The detached store of controller {checked['controller']}, with its journal up to entry "
+        f"{checked['head']}, will replace the store in "
+        f"{checked['store']}.{more if checked['etcd_has_more'] else ''} There is no leader while the "
+        "store is copied."
     )
     confirm(place, "attach", yes=yes, what="replace the store on etcd")
     epoch = _ask(place, api.STORE_ATTACH, api.Attaching(reason=reason, confirmed=True))["epoch"]
     if (status := _await_status(place, epoch + 1, ATTACHED_WITHIN_S)) is None:
         raise Stop(
             exit_codes.PARTIAL,
-            f"the attach has begun, but no controller acts after {ATTACHED_WITHIN_S:g} s: see `failover status`, and the controller's log",
+            f"the attach has begun, but there is no leader after {ATTACHED_WITHIN_S:g} "
+            "s: see `failover status`, and the controller's log",
         )
     if status.get("detached"):
         why = status.get("attach_failure", "its controller was stopped meanwhile")
-        raise Stop(exit_codes.ERROR, f"the store is still detached: {why}. The command can be given again")
+        raise Stop(exit_codes.ERROR, f"the store is still detached: {why}. You can run the command again")
     status = _await_status(place, epoch + 1, FOLLOW_WITHIN_S, lambda one: not _absent(one)) or status
     absent = (
-        f" Not following yet: {', '.join(names)}." if (names := _absent(status)) else " The others stand by."
+        f" Controllers not on standby yet: {', '.join(names)}."
+        if (names := _absent(status))
+        else " The other controllers are on standby."
     )
     paused = " Automation is still paused: `failover resume`" if status["pause"] else ""
     render.paragraph(
-        f"The store is on etcd again, and controller {status['leader']['holder']} acts.{absent}{paused}"
+        f"The store is on etcd again, and controller {status['leader']['holder']} is the leader.{absent}{paused}"
     )
 
 
@@ -249,7 +264,8 @@ def _ask(place: Place, route: api.Route[api.Q], request: api.Q) -> dict[str, Any
     except Unreachable:
         raise Stop(
             exit_codes.ERROR,
-            f"no controller runs with {place.state}. Start it, as usual and with --store: it starts without etcd, and hears from the vantages whether another acts",
+            f"no controller runs with {place.state}. Start the controller as usual, with --store: it can start "
+            "without etcd, and learns from the vantages whether another controller is the leader",
         ) from None
 
 

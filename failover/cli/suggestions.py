@@ -18,7 +18,7 @@ def no_such(what: str, name: str, known: Iterable[str]) -> str:
 
 
 def one_of(option: str, value: str, known: Iterable[str]) -> str:
-    """The value of an option that takes one of some words. Raises Stop (64)."""
+    """Return the option's value if it is one of `known`. Otherwise raise Stop with exit code 64."""
     names = list(known)
     if value not in names:
         raise Stop(exit_codes.USAGE, f"{option} {value}: {no_such('kind', value, names)}")

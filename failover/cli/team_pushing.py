@@ -46,7 +46,7 @@ class Shipment:
         return self._ship(pushing, secret_bodies(push))
 
     def from_revision(self, application: str, number: int) -> int:
-        """`number` 0 stands for the revision before the last."""
+        """Push and deploy an earlier revision. `number` 0 means the revision before the latest."""
         earlier = [row["number"] for row in _revisions(self.place, application)[:-1] if not row["undone"]]
         if not number and not earlier:
             raise Stop(exit_codes.USAGE, f"{application} has no earlier team push to go back to")
@@ -77,7 +77,7 @@ class Shipment:
         finally:
             if code != exit_codes.DONE:
                 render.print_message(
-                    f"{revision} stays pushed; `failover get {name}` shows which clusters run it"
+                    f"{revision} remains the pushed revision; `failover get {name}` shows which clusters run it"
                 )
         return code
 
@@ -111,7 +111,7 @@ class Shipment:
         return finish(self.place, started, wait=self.wait, strict=request.strict)
 
     def _plan_after_other_rollout(self, request: api.Planning) -> api.Data:
-        """A cancelled CI job leaves its rollout running. The next job follows that to its end, and then plans."""
+        """Plan the deploy, first waiting for an earlier rollout, such as one that a cancelled CI job left running."""
         answer = command(self.place, api.PLAN, request)
         busy = [
             run for refusal in answer["refusals"] if refusal["code"] == "busy" for run in refusal["evidence"]
@@ -129,7 +129,7 @@ class Shipment:
 
 
 def _changes(checked: api.Data) -> list[PolicyChange]:
-    """Prints the warnings of an `app-check` answer, and returns its differences."""
+    """Print the warnings of an `app-check` answer, and return its policy changes."""
     for warning in checked["warnings"]:
         render.print_message(warning)
     before: Bundle = from_plain(Bundle, checked["before"])
@@ -154,7 +154,7 @@ def diff(place: Place, path: Path, output: render.Format) -> int:
 
 
 def _changes_for_a_viewer(bundle: Bundle, push: TeamPush) -> list[PolicyChange]:
-    """A viewer sends the controller no objects, so the controller's checks run on this machine."""
+    """Compute the changes and run the controller's checks locally, because a viewer sends the controller no objects."""
     before = load_bundle(bundle)
     try:
         accepted = accept(bundle, team_named(before, push.application), push, key=b"", load=load_bundle)

@@ -1,4 +1,4 @@
-"""Lets only one command at a time work without a controller. A `turn` is a lock on the state directory.
+"""Locks the state directory, so that only one command at a time works without a controller.
 
 The lease alone ensures safety, but is taken only after planning. The lock stops a second command before it plans, and
 distinguishes a running command from an unresponsive controller. The kernel releases the lock when its process dies.
@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 TRIES, PAUSE_S = 5, 0.05
-"""A read-only command holds the lock for a moment."""
+"""Locking is retried, because a read-only command holds the lock briefly."""
 
 _held: dict[Path, int] = {}
 
@@ -37,7 +37,7 @@ def end_turn(state: Path) -> None:
 
 
 def is_anothers_turn(state: Path) -> bool:
-    """Whether another command is at work."""
+    """Whether another command holds the lock."""
     try:
         os.close(_locked(state, fcntl.LOCK_SH))
     except BlockingIOError:

@@ -35,7 +35,9 @@ def add_user(
     rotate: bool,
     out: Path | None,
 ) -> None:
-    """Addresses and CA default to those of the person's own client file. Raises Stop, PolicyError."""
+    """Add a user, or give one a new token. Addresses and CA default to those in the caller's client file. Raises Stop,
+    PolicyError.
+    """
     policy, own = load(place.policies, elsewhere=True).policy, place.remote
     controllers = controllers or (own.controllers if own else ())
     known = next((one for one in policy.users if one.name == name), None)
@@ -74,9 +76,9 @@ def add_user(
     render.line(
         f"{file}: {name}, {spec['role']}{'; remove its first digest once the new token is in use' if keeps_token else ''}"
     )
-    render.line(f"{out}: its client file, with the token. Hand it over, and keep no copy")
+    render.line(f"{out}: the user's client file, with the token. Give it to the user, and keep no copy")
     if place.is_pushed:
-        render.line("`failover policy push` puts it in force")
+        render.line("run `failover policy push` to apply the change")
 
 
 def _problem(
@@ -90,13 +92,19 @@ def _problem(
     rotate: bool,
 ) -> str:
     if not re.fullmatch(NAME_PATTERN, name) or name == "automation":
-        return f"{name!r} is no name for a user: lower-case letters, digits, - and . (at most 63), and not `automation`"
+        return (
+            f"{name!r} is not a valid user name: use lower-case letters, digits, - and . "
+            "(at most 63 characters); `automation` is reserved"
+        )
     if known is not None and not rotate:
         return f"there is a user {name} already; --rotate gives it a second token"
     if rotate and (
         known is None or not file.is_file() or file.read_text(errors="replace").count("apiVersion") != 1
     ):
-        return f"--rotate needs the user alone in {file}; elsewhere, add the digest that `failover vantage-token` prints"
+        return (
+            f"--rotate requires the user to be the only document in {file}. For a user defined "
+            "elsewhere, add the digest that `failover vantage-token` prints"
+        )
     if role is None and not rotate:
         return "--role is needed: viewer, responder or admin"
     if not controllers:

@@ -11,9 +11,9 @@ def age(text: str | None) -> str:
 
 
 def with_age(status: Status, word: str, *, inspected: bool = False) -> str:
-    """A word of the status, followed by its age where the status is stale.
+    """Return a status value, followed by its age if the status is stale.
 
-    `inspected`: the word is about replicas or DNS records.
+    `inspected`: the value describes replicas or DNS records, so the time of their last inspection is used.
     """
     if is_current(status) or word == "-":
         return word

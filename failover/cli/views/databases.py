@@ -27,7 +27,7 @@ def member_rows(status: Status, databases: Iterable[DatabaseRow]) -> list[list[s
 
 
 def database_named(status: Status, name: str) -> DatabaseRow:
-    """Raises Stop if there is none."""
+    """Return the named database's status row. Raises Stop if there is no such database."""
     known = {one["name"]: one for one in status.get("databases", [])}
     if name not in known:
         raise Stop(exit_codes.USAGE, f"there is no database {name!r}; there are {', '.join(known) or 'none'}")
@@ -35,12 +35,14 @@ def database_named(status: Status, name: str) -> DatabaseRow:
 
 
 def show_databases(status: Status, name: str, output: render.Format) -> None:
-    """`name`: "" for all. Raises Stop if there is no such database."""
+    """Show the named database, or all if `name` is empty. Raises Stop if there is no such database."""
     found = [database_named(status, name)] if name else status.get("databases", [])
     if render.data({"at": status["at"], "current": is_current(status), "databases": found}, output):
         return
     if not is_current(status):
-        render.paragraph(f"STALE: no controller is acting. This is what one saw at {status['at'][:19]} UTC.")
+        render.paragraph(
+            f"STALE: there is no leader. This is the last known state, from {status['at'][:19]} UTC."
+        )
     if not found:
         render.line("the policy has no database")
         return
@@ -60,7 +62,7 @@ def _details(database: DatabaseRow) -> None:
         f"{database['name']}: {database['driver']}, promote: {database['promote']}, maxLag {database['max_lag_s']:g} s, {used}"
     )
     sentences = [f"{one['cluster']}: {one['detail']}" for one in database["members"] if one["detail"]]
-    sentences += ["a run is moving its writer"] * database["moving"]
+    sentences += ["a run is moving the database's writer"] * database["moving"]
     if home := database["returns_to"]:
         sentences.append(f"the failback of {home} brings the writer back there")
     for sentence in sentences:

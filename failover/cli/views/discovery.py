@@ -9,7 +9,7 @@ from failover.cli import render
 from failover.model.text import some, without_name
 
 INDENT = "  "
-COLUMNS = ("CLUSTER", "MEMBER", "WEIGHT", "SHARE", "ROLE", "TARGET")
+COLUMNS = ("CLUSTER", "IDENTIFIER", "WEIGHT", "SHARE", "ROLE", "TARGET")
 
 
 def write_discovery(zone: str, found: dict[str, Any], output: render.Format) -> None:
@@ -21,7 +21,7 @@ def write_discovery(zone: str, found: dict[str, Any], output: render.Format) -> 
         render.paragraph(f"{zone}: {without_name(note, zone)}")
     ours = [one for one in found["names"] if one["application"] or any(m["cluster"] for m in one["members"])]
     if not ours and not found["notes"]:
-        render.paragraph(f"{zone}: no name leads to the endpoint of a cluster")
+        render.paragraph(f"{zone}: no DNS name points to the endpoint of a cluster")
     for row in ours:
         owner = f"; in the policy of {row['application']}" if row["application"] else ""
         render.line(f"\n{render.paint(row['name'], render.Colour.BOLD)}  {row['routing']}{owner}")
@@ -34,8 +34,9 @@ def write_discovery(zone: str, found: dict[str, Any], output: render.Format) -> 
     if others := [name.rstrip(".") for name in found["others"]]:
         render.line()
         render.paragraph(
-            f"Other names, which hold no cluster's endpoint: {some(others, len(others) if wide else 10)}. Where a global "
-            "load balancer or a delegated name server moves the clients, leave the name out of the policy."
+            "Other DNS names, which point to no cluster's endpoint: "
+            f"{some(others, len(others) if wide else 10)}. If a global load balancer or a "
+            "delegated name server handles failover for a name, leave the name out of the policy."
         )
 
 
@@ -62,10 +63,14 @@ def _show_verdict(row: dict[str, Any]) -> None:
         render.paragraph(render.Coloured(row["reason"], render.Colour.RED), indent=INDENT)
     if row["policy"]:
         line = yaml.safe_dump(row["policy"], default_flow_style=True, sort_keys=False, width=math.inf)
-        render.line(f"{INDENT}{'in its place' if row['reason'] else 'under `dns` of its Application'}:")
+        render.line(
+            f"{INDENT}{'use this entry instead' if row['reason'] else 'add this under `dns` of its Application'}:"
+        )
         render.line(f"{INDENT * 2}- {line.strip()}")
     if row["terraform"]:
-        render.line(f"{INDENT}if Terraform has it, in each {row['terraform']['resource']}:")
+        render.line(
+            f"{INDENT}if Terraform manages this DNS name, add this to each {row['terraform']['resource']}:"
+        )
         render.line(f"{INDENT * 2}{row['terraform']['line']}")
     for step in row["next"]:
         render.paragraph(f"next: {step}", indent=INDENT)

@@ -17,21 +17,24 @@ COLOURS = {"passed": Colour.GREEN, "failed": Colour.RED}
 
 
 def show_drill_plan(planned: dict[str, Any], output: render.Format) -> None:
-    """A drill overrides nothing, so the drain's offers to override are left out."""
+    """Show a drill's plan. Override commands are omitted, because a drill cannot override guards."""
     if render.data(planned, output):
         return
     domain, hold = planned["domain"], wording.duration(planned["hold_s"])
     does = {
-        How.PLAN: f"plans the loss of {domain} and checks rights, credentials and standbys; it changes nothing",
-        How.APPLICATION: f"moves its applications away from {domain}, holds them for {hold}, and brings them back",
-        How.REGION: f"drains {domain}, holds it away for {hold}, and brings it back",
-        How.TRAFFIC: f"moves the clients away from {domain} for {hold}, and brings them back; it stops nothing there",
+        How.PLAN: f"plans for the loss of {domain} and checks permissions, credentials and standbys; it changes nothing",
+        How.APPLICATION: f"moves its applications away from {domain}, waits for {hold}, and fails back",
+        How.REGION: f"drains {domain}, keeps it drained for {hold}, and fails back",
+        How.TRAFFIC: f"moves traffic away from {domain} for {hold}, and fails back; workloads there keep running",
     }
     render.paragraph(Coloured(f"drill {planned['name']} {does[planned['how']]}", Colour.BOLD))
     for sentence in planned["stays"] if planned["how"] != How.PLAN else ():
-        render.paragraph(f"its report will say: {sentence}", indent="  ")
+        render.paragraph(f"the drill's report will say: {sentence}", indent="  ")
     for one in planned.get("not_proven", ()):  # a controller of an earlier release has none
-        render.paragraph(f"{one['application']} will not be proven: {one['reason']}", indent="  ")
+        render.paragraph(
+            f"the drill will not prove that {one['application']} serves its clients: {one['reason']}",
+            indent="  ",
+        )
     render.line()
     show_plan({**planned["drain"], "refusals": [], "override_command": ""}, output)
     if planned["refusals"]:
@@ -44,7 +47,7 @@ def write_drills(rows: list[dict[str, Any]], output: render.Format) -> None:
     if render.data(rows, output):
         return
     if not rows:
-        render.line("no drill was played yet: `failover drill run` plays one")
+        render.line("no drill has run yet: start one with `failover drill run`")
         return
     render.table(
         ["DRILL", "BEGAN (UTC)", "DOMAIN", "HOW", "BY", "OUTCOME", "WHY"],
@@ -75,19 +78,21 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
         render.line()
         write_promises(made.promises, last=True)
     if made.not_proven:
-        render.line("\nnot proven, because no request shows that their clients are served:")
+        render.line("\napplications not proven, because no request shows that their clients are served:")
     for application in made.not_proven:
         render.paragraph(f"{application.application}: {application.reason}", indent="  ")
     if made.requests is not None:
         render.line()
         render.paragraph(
-            f"failed requests by name: {wording.failures(made.requests)} ({wording.about_requests(made.requests)}); "
-            f"limit {made.stop_at:g} %; last time: {wording.failures(made.last_requests)}"
+            f"failed requests by DNS name: {wording.failures(made.requests)} "
+            f"({wording.about_requests(made.requests)}); limit {made.stop_at:g} %; last time: "
+            f"{wording.failures(made.last_requests)}"
         )
     if (kept := made.kept_connections) is not None:
         render.paragraph(
-            f"failed requests on kept connections: {wording.kept_failures(kept)} ({wording.about_kept(kept)}); "
-            f"no limit; last time: {wording.kept_failures(made.last_kept_connections)}"
+            f"failed requests on keep-alive connections: {wording.kept_failures(kept)} "
+            f"({wording.about_kept(kept)}); no limit; last time: "
+            f"{wording.kept_failures(made.last_kept_connections)}"
         )
     if made.remedy:
         render.paragraph(made.remedy, indent="  ")
@@ -98,7 +103,7 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
             for one in made.spans
         ]
         render.table(["PHASE", "AFTER", "TOOK"], rows)
-    render.line(f"\ntwelve months: {wording.tally(made.year)}")
+    render.line(f"\nlast twelve months: {wording.tally(made.year)}")
     for one in made.year[0 if output is render.Format.WIDE else -wording.NOTABLE_MAX :]:
         took = f" ({one.worst.subject}: {wording.total(one.worst)})" if one.worst else ""
         why = f": {one.sentence}" * (one in wording.notable(made))
@@ -107,7 +112,7 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
     for sentence in made.unproven:
         render.paragraph(sentence, indent="  ")
     render.line()
-    render.paragraph(f"asked for by {made.actor}{f': {made.reason}' * bool(made.reason)}")
+    render.paragraph(f"requested by {made.actor}{f': {made.reason}' * bool(made.reason)}")
     if made.runs:
         render.paragraph(f"runs {', '.join(made.runs)}: {counted(made.changes, 'change')}")
     render.paragraph(f"policy {made.generation}, journal entries {made.first_entry} to {made.last_entry}")
