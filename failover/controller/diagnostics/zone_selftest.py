@@ -45,10 +45,10 @@ ROUNDS = 5
 CREATED = "new records are served"
 STALE_CHANGE = "a stale change is refused as a whole"
 STALE_FENCE = "a stale fence is refused"
-REMOVED = "the scratch records are removed"
-BY_ADDRESS = ("an address goes out", "the address comes back")
-BY_WEIGHT = ("a member goes off by weight 0", "its weight brings it back")
-BY_CHECK = ("a member goes off by the failing check", "without that check it comes back")
+REMOVED = "the test records are removed"
+BY_ADDRESS = ("a removed address is no longer served", "a restored address is served again")
+BY_WEIGHT = ("weight 0 disables a routing record", "restoring the weight enables the record")
+BY_CHECK = ("the failing health check disables a routing record", "removing that check enables the record")
 
 
 class SelftestResult(StrEnum):
@@ -128,15 +128,15 @@ class _Selftest:
         self.rows: dict[str, dict[str, Any]] = {}
         by_check = BY_CHECK if able.health_checked else ()
         for one in (CREATED, *self._switched[scratch.members], *by_check, STALE_CHANGE, STALE_FENCE, REMOVED):
-            self._note(one, (SelftestResult.UNKNOWN, "not tried, because an earlier step did not hold"))
+            self._note(one, (SelftestResult.UNKNOWN, "not tried, because an earlier step did not pass"))
 
     async def run(self, policy: Policy) -> None:
         if BY_CHECK[0] in self.rows:
             await self._find_failing_check(policy)
-        self._tell("creating the scratch records")
+        self._tell("creating the test records")
         if await self._try(CREATED, self._create):
             for on in (False, True):
-                self._tell(f"switching {'on' if on else 'off'}")
+                self._tell(f"{'enabling' if on else 'disabling'} a test record")
                 await self._switch(on=on)
         if not self._created:
             return
@@ -146,7 +146,7 @@ class _Selftest:
         await self._try(STALE_FENCE, self._stale_fence)
 
     async def remove(self) -> None:
-        self._tell("removing the scratch records")
+        self._tell("removing the test records")
         began, entry = self._scratch.mono(), self._scratch.entry
         try:
             verdict = (
@@ -158,7 +158,7 @@ class _Selftest:
         except TargetError as error:
             verdict = (
                 SelftestResult.UNKNOWN,
-                f"{error}. The next selftest removes what is left below {scratch_root(entry.apex)}",
+                f"{error}. The next selftest removes the remaining test records under {scratch_root(entry.apex)}",
             )
         self._note(REMOVED, verdict, began)
         self._tell(verdict[1])
@@ -204,9 +204,9 @@ class _Selftest:
             return
         names = (one for item in policy.applications for one in item.dns if one.zone == self._zone.name)
         held = await self._zone.read([(one.name, one.record_type.value) for one in names if one.steered], ())
-        verdict = SelftestResult.SKIPPED, "no name of the policy has latency or failover members"
+        verdict = SelftestResult.SKIPPED, "no DNS name in the policy has latency or failover routing records"
         if any(one.routing in (Routing.LATENCY, Routing.FAILOVER) for one in held.record_sets):
-            missing = f"there is no such check yet: `failover dns prepare {self._zone.name}` creates it"
+            missing = f"the always-failing health check does not exist yet: `failover dns prepare {self._zone.name}` creates it"
             verdict = SelftestResult.UNKNOWN, checks.unknown or missing
         for one in BY_CHECK:
             self._note(one, verdict)
@@ -273,14 +273,14 @@ class _Selftest:
         if not self._servers():
             return (
                 SelftestResult.UNKNOWN,
-                f"no server can be asked: list one under `{'resolvers' if private else 'authoritative'}`",
+                f"the zone has no DNS server to query: list one under `{'resolvers' if private else 'authoritative'}`",
             )
         if private and all(one.matches for one in answers):
             answers += await self._zone.ask_resolvers(wanted)
         if wrong := next((one for one in answers if one.answered and not one.matches), None):
             return SelftestResult.FAILS, f"{wrong.server}: {wrong.detail}"
         if silent := next((one for one in answers if not one.answered and not one.delegated), None):
-            return SelftestResult.UNKNOWN, f"{silent.server} is silent: {silent.detail}"
+            return SelftestResult.UNKNOWN, f"{silent.server} does not answer: {silent.detail}"
         for held in (one for one in wanted if one.steered):
             if trouble := await self._look_at_members(held):
                 return trouble
@@ -302,9 +302,9 @@ class _Selftest:
             given = {one.cluster: one.server for one in found}
             victim = self._victims.setdefault(held.name, min(given))
             if victim in given and victim not in held.answered:
-                return SelftestResult.FAILS, f"{given[victim]} still answers with the member that is off"
+                return SelftestResult.FAILS, f"{given[victim]} still answers with the disabled routing record"
             if victim not in given and victim in held.answered:
-                return SelftestResult.FAILS, "no server answers with the member that is on again"
+                return SelftestResult.FAILS, "no server answers with the re-enabled routing record"
         return None
 
     # -- compare and swap ----------------------------------------------------------------------------------------------
@@ -348,17 +348,17 @@ class _Selftest:
             await scratch.change(moves, fence, by=scratch.other)
             verdict = (
                 SelftestResult.FAILS,
-                "the provider accepted it, so a run could overwrite what it has not read",
+                "the provider accepted the stale change, so failover could overwrite a concurrent edit",
             )
         except (Conflict, FencedOff):
             verdict = SelftestResult.HOLDS, "nothing was written"
         except Rejected as error:
             verdict = (
                 SelftestResult.FAILS,
-                f"the refusal does not read as a conflict, so a run would not plan again: {error}",
+                f"the provider's error is not recognised as a conflict, so a run would not make a new plan: {error}",
             )
         if verdict[0] is SelftestResult.HOLDS and await scratch.read(names) != before:
-            return SelftestResult.FAILS, "the provider refused it, and wrote a part of it"
+            return SelftestResult.FAILS, "the provider refused the change, but applied part of it"
         return verdict
 
 

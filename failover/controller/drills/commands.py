@@ -113,8 +113,12 @@ class DrillCommands:
                 raise Refused([Refusal(code="no-drill", sentence="no drill is under way")])
             held = ", once `failover resume` ends the pause" * (self.context.operator_state.pause is not None)
             already = " already" * (record.turned is not None)
-            answer = {"drill": record.id, "outcome": None, "sentence": f"it turns home{already}{held}"}
-            reason = f"{caller.actor} stopped it" + f": {request.reason}" * bool(request.reason)
+            answer = {
+                "drill": record.id,
+                "outcome": None,
+                "sentence": f"the drill has{already} been told to stop and fail back{held}",
+            }
+            reason = f"{caller.actor} stopped the drill" + f": {request.reason}" * bool(request.reason)
             await self._journal(
                 [DrillTurned(id=record.id, outcome=DrillOutcome.STOPPED, reason=reason)], caller, answer
             )
@@ -134,7 +138,11 @@ class DrillCommands:
         waits = any(
             one.code in FOR_A_PERSON for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
         )
-        plan = "a plan in which a person has to move a writer" if waits else "a complete plan"
+        plan = (
+            "a failover plan that needs a person to move a database writer or single-writer workload"
+            if waits
+            else "a complete plan"
+        )
         passed = f"the loss of {began.domain} has {plan}, and every cluster, zone and database passes the live check"
         outcome = DrillOutcome.FAILED if faults else DrillOutcome.PASSED
         sentence = one_line(faults or passed, SENTENCE_MAX) + not_proven_clause(began)
@@ -143,11 +151,13 @@ class DrillCommands:
     async def _prepare(self, request: api.Drilling, caller: Caller) -> CheckedDrill:
         context = self.context
         if self.alone:
-            raise UsageError("a drill needs a running controller, which measures it and brings it home")
+            raise UsageError("a drill needs a running controller to measure it and to fail back")
         drill, history = _find(context, request.name), context.journal.drills
         domain = find_domain(context.policy.fleet, request.domain or next_domain(drill, history))
         if str(domain) not in drill.domains:
-            raise UsageError(f"{domain} is no domain of drill {drill.name}; it has {some(drill.domains)}")
+            raise UsageError(
+                f"{domain} is not a domain of drill {drill.name}; its domains are {some(drill.domains)}"
+            )
         moves, stays = taking_part(drill, domain, context.policy, context.databases.states(context.now()))
         began = began_for(drill, str(domain), context.policy, context.now().wall, context.journal.head)
         began = replace(began, actor=caller.actor, reason=request.reason, moves=moves, stays=stays)
@@ -174,7 +184,9 @@ class DrillCommands:
             missing = (one.sentence for one in outcome_of(plan).missing if one.code not in FOR_A_PERSON)
             objectives = (one.name for one in context.policy.applications if one.rto_s)
             unkept = (
-                f"no request can measure the rto of {one}" for one in objectives if not began.can_prove(one)
+                f"the rto of {one} cannot be measured, because no test request can show that the application serves"
+                for one in objectives
+                if not began.can_prove(one)
             )
             found = (*failing, *unsurvived, *readiness.of_the_pages(conditions), *unmeasured)
             faults = (*(one.sentence for one in found), *missing, *standby_problems(status), *unkept)
@@ -220,18 +232,22 @@ def _of_the_plan(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[Re
     if not began.moves or (
         plan.is_empty and outcome_of(plan).state is RunState.DONE and not answer["refusals"]
     ):
-        yield Refusal(code="nothing-moves", sentence=f"nothing that takes part runs in {began.domain}")
+        yield Refusal(
+            code="nothing-moves", sentence=f"nothing that takes part in the drill runs in {began.domain}"
+        )
         return
     yield from (replace(from_plain(Refusal, one), overridable=False) for one in answer["refusals"])
     if not answer["refusals"] and (outcome := outcome_of(plan)).state is not RunState.DONE:
-        yield Refusal(code="incomplete", sentence=f"the plan of its drain is not complete: {outcome.summary}")
+        yield Refusal(
+            code="incomplete", sentence=f"the drill's drain plan is not complete: {outcome.summary}"
+        )
 
 
 def _find(context: Context, name: str) -> Drill:
     drills = {one.name: one for one in context.policy.drills}
     if name in drills or (not name and len(drills) == 1):
         return drills[name] if name else next(iter(drills.values()))
-    there = f"there are {some(drills)}" if drills else "the policy has none"
+    there = f"available drills: {some(drills)}" if drills else "the policy defines no drills"
     raise UsageError(
         f"there is no drill {name!r}; {there}" if name or not drills else f"name a drill; {there}"
     )
@@ -245,5 +261,5 @@ def _refused(began: DrillBegan, refusals: tuple[Refusal, ...]) -> DrillEnded:
 def _answer(began: DrillBegan, ended: DrillEnded | None) -> api.Data:
     if ended is None:
         does = "moves the clients away from" if began.drill.how is How.TRAFFIC else "drains"
-        return {"drill": began.id, "outcome": None, "sentence": f"it {does} {began.domain}"}
+        return {"drill": began.id, "outcome": None, "sentence": f"the drill {does} {began.domain}"}
     return {"drill": began.id, "outcome": ended.outcome.value, "sentence": ended.sentence}

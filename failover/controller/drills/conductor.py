@@ -1,7 +1,4 @@
-"""Advances the current drill from the controller loop: collects the state, lets `next_move` decide, and carries out the decision.
-
-In names, `go_home` means fail back.
-"""
+"""Advances the current drill from the controller loop: collects the state, lets `next_move` decide, and carries out the decision."""
 
 import asyncio
 from collections.abc import Sequence
@@ -116,7 +113,11 @@ class Conductor:
     def _look(self, record: DrillRecord, runs: tuple[Run, ...]) -> DrillMoment:
         context, own = self._context, {run.id for run in runs}
         measures = bool(runs) and runs[0].state.final and record.measured is None and record.turned is None
-        losses = [f"run {one.id} comes first" for one in context.runs_under_way() if one.id not in own]
+        losses = [
+            f"waiting for run {one.id}, which has priority"
+            for one in context.runs_under_way()
+            if one.id not in own
+        ]
         warms_up = context.judgement.warm_up is not None
         away = any(one.run in own for one in context.history.displacements)
         left = self._left(runs[0]) if runs and runs[-1].state.final and not away else []
@@ -130,7 +131,9 @@ class Conductor:
             failing=self._failing(record, runs) if record.turned is None else "",
             unhealthy="" if warms_up else unhealthy(context, "became"),
             barred=self._barred(runs) if runs else "",
-            first=next(iter(losses), "the answer to a loss comes first" * context.deciding),
+            first=next(
+                iter(losses), "waiting for the response to an outage, which has priority" * context.deciding
+            ),
         )
 
     def _left(self, drain: Run) -> list[Leftover]:
@@ -141,12 +144,12 @@ class Conductor:
         context, sources = self._context, set(runs[0].plan.sources)
         for one in context.history.displacements:
             if one.run != runs[0].id and sources.intersection(one.plan.sources):
-                return f"run {one.run} has moved away from it too"
+                return f"run {one.run} has also moved applications away from the drilled clusters"
         for verdict in filter(None, map(context.judgement.of_cluster, sorted(sources))):
             if verdict.kind.no_longer_serves and (verdict.confirmed or verdict.data_confirmed):
                 return f"{verdict.subject.cluster} became {verdict.kind}"
         if self._refused is not None and context.now().mono - self._refused[0] > PATIENCE_S:
-            return f"its failback is refused: {self._refused[1]}"
+            return f"the failback is refused: {self._refused[1]}"
         return ""
 
     async def _go_home(self, record: DrillRecord, left: Sequence[Leftover]) -> None:
@@ -165,13 +168,15 @@ class Conductor:
             answer = await self._execute(
                 api.START, api.Starting(**fields, hash=""), Caller(actor=record.actor_of_runs, brief=True)
             )
-            why = "" if answer["run"] else "it has nothing to change"
+            why = "" if answer["run"] else "there is nothing to change"
         except (Refused, UsageError) as error:
             why = one_line(error, 500)
         since = self._refused[0] if self._refused is not None else context.now().mono
         self._refused = (since, why) if why else None
-        waits = f"it is not home yet: {left[0][1]}" if left else f"its failback is refused: {why}"
-        context.drill_doing = waits if why else "it goes home"
+        waits = (
+            f"the failback is not complete yet: {left[0][1]}" if left else f"the failback is refused: {why}"
+        )
+        context.drill_doing = waits if why else "the drill is failing back"
         self._next_mono = context.now().mono + (RETRY_S if why else LOOK_EVERY_S)
 
     # -- requests by name ----------------------------------------------------------------------------------------------

@@ -51,7 +51,7 @@ def _unless_failing(context: Context, run: Run, recovery: Recovery) -> Recovery:
     for cluster, found in context.checks.failures_by_name(recovery.application):
         if cluster and cluster not in run.plan.sources:
             return replace(
-                recovery, seconds=None, note=f"its clients still failed in {cluster}: {found.sentence}"
+                recovery, seconds=None, note=f"client requests still failed in {cluster}: {found.sentence}"
             )
     return recovery
 

@@ -47,7 +47,7 @@ def _replicas(context: Context, drain: Run) -> Iterator[Leftover]:
         if (cluster, workload) in grown:
             yield (
                 spare.application,
-                f"{cluster} keeps {counted(spare.replicas, 'extra replica')} of {workload}",
+                f"{cluster} still has {counted(spare.replicas, 'extra replica')} of {workload}",
             )
 
 

@@ -37,22 +37,28 @@ def of_the_moment(
     remembered_s = KEPT * context.policy.fleet.timing.interval_s
     if wait_s > remembered_s / 2:
         sentence = (
-            f"its drain would wait {short_duration(wait_s)} for open connections, and the controller remembers requests by name "
-            f"for {short_duration(remembered_s)}: a drill can measure only with a `connectionDrain` of at most half of that"
+            f"the drill's drain would wait {short_duration(wait_s)} for open connections, but the "
+            f"controller keeps the results of test requests for only {short_duration(remembered_s)}: to "
+            "measure a drill, `connectionDrain` must be at most half of that"
         )
         yield Refusal(code="unmeasured", sentence=sentence)
     for other in (one for one in context.policy.drills if one.cron and not one.suspended):
         due = first_due(other.cron, other.timezone, now)
         if due is not None and due < now + timedelta(seconds=wait_s + drill.hold_s):
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
-            sentence = f"its hold of {short_duration(drill.hold_s)}{waits} reaches into drill {other.name}, which is due at {due:%H:%M %Z}"
+            sentence = (
+                f"this drill's hold of {short_duration(drill.hold_s)}{waits} would overlap "
+                f"drill {other.name}, which is due at {due:%H:%M %Z}"
+            )
             yield Refusal(code="next-drill", sentence=sentence)
 
 
 def of_the_pages(conditions: Iterable[Condition]) -> Iterator[Refusal]:
     for one in (one for one in conditions if one.severity is Severity.PAGE):
         yield Refusal(
-            code="paging", sentence=f"something pages: {one.sentence.rstrip('.')}", evidence=(one.code,)
+            code="paging",
+            sentence=f"a paging alert is active: {one.sentence.rstrip('.')}",
+            evidence=(one.code,),
         )
 
 
@@ -81,8 +87,8 @@ def of_the_loss(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusa
     reasons += [
         one.sentence for one in outcome.databases if one.copy is None and set(one.applications) & set(moves)
     ]
-    reasons += ["too few vantages would see it"] * (not outcome.witnessed)
-    reasons += [f"{some(outcome.unseen)} could not be read lately"] * bool(outcome.unseen)
+    reasons += ["too few vantages would remain to detect the outage"] * (not outcome.witnessed)
+    reasons += [f"{some(outcome.unseen)} could not be read recently"] * bool(outcome.unseen)
     if reasons:
         sentence = f"the loss of {outcome.domains[0]} would not be survived: {some(reasons, 3)}"
         yield Refusal(code="not-survived", sentence=sentence)
@@ -104,14 +110,15 @@ def of_the_requests(
         for name in dict.fromkeys(one.name for one in application.dns):
             own = [one for one in samples if one.name == name]
             if measured and not any(one.succeeded for one in own):
-                why = own[-1].detail if own else "no vantage has asked for it lately"
+                why = own[-1].detail if own else "no vantage has sent a request to this DNS name recently"
                 yield Refusal(
                     code="unmeasured", sentence=f"no request for {name.rstrip('.')} succeeds: {why}"
                 )
             elif measured and drill.how is How.TRAFFIC and not any(one.leads_to for one in own):
                 sentence = (
-                    f"the addresses of {name.rstrip('.')} are no cluster's, as behind a proxy. While the old replicas keep "
-                    "running, vantages cannot see that clients have moved: use `how: application` or `how: region`"
+                    f"the addresses of {name.rstrip('.')} do not belong to any cluster, for example because "
+                    "of a proxy. While the old replicas keep running, vantages cannot see that clients have "
+                    "moved: use `how: application` or `how: region`"
                 )
                 yield Refusal(code="unmeasured", sentence=sentence)
             elif sentence := too_many_failures(own, drill.stop_at):
@@ -119,8 +126,8 @@ def of_the_requests(
     reporting = [one.name for one in context.policy.fleet.vantages if seen.get(one.name, since) > since]
     if asking and (older := [one for one in reporting if one not in asking]):
         sentence = (
-            f"vantage {some(older)} reports, but has not asked for any application by name lately. "
-            "If the controller or the vantage has just started, try again; otherwise upgrade the vantage"
+            f"vantage {some(older)} sends reports, but has not requested any application's DNS name recently. If the "
+            "controller or the vantage has just started, try again; otherwise upgrade the vantage"
         )
         yield Refusal(code="older-vantage", sentence=sentence)
 
@@ -133,7 +140,7 @@ def held_by_a_drill(context: Context, plan: Plan, actor: str) -> Iterator[Refusa
     own = (run for run in context.runs.values() if run.actor == record.actor_of_runs)
     if any(set(run.plan.sources).intersection(plan.sources) for run in own):
         sentence = (
-            f"drill {record.id} has drained {record.began.domain}, and will bring its clients back. `failover drill stop` ends it "
-            f"now; `failover cordon {record.began.domain}` keeps it away"
+            f"drill {record.id} has drained {record.began.domain}, and will move traffic back there. `failover drill stop` "
+            f"ends the drill now; `failover cordon {record.began.domain}` prevents the failback"
         )
         yield Refusal(code="drill", sentence=sentence)

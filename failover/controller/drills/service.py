@@ -34,14 +34,14 @@ def of_failing_clusters(status: Status, plan: Plan, moved: Collection[str]) -> I
             or (one.get("check") == "fails" and one["cluster"] in targets)
         ]
     if causes:
-        sentence = f"the drill would send clients to a cluster that fails them: {some(causes, NAMED)}"
+        sentence = f"the drill would send clients to a cluster where requests fail: {some(causes, NAMED)}"
         yield Refusal(code="failing", sentence=sentence)
 
 
 def not_proven(
     context: Context, status: Status, began: DrillBegan, moved: Collection[str]
 ) -> Iterator[NotProven]:
-    """The applications that the drill moves, or whose database it switches, and that no request can show to be served."""
+    """Yields the applications affected by the drill for which no test request can show that they serve."""
     rows = {one["name"]: one for one in status["applications"]}
     affected = [one for one in affected_by(began, context.policy) if one in moved or one not in began.moves]
     for application in applications_among(context.policy, affected):
@@ -54,7 +54,7 @@ def _why_not_proven(context: Context, application: Application, row: Application
     if not application.dns:
         return "it has no DNS name that vantages could request"
     if probe is not None and HTTPStatus.NOT_FOUND in probe.statuses and not probe.body_contains:
-        return "its probe accepts HTTP 404, which an ingress also answers without the application"
+        return "its probe accepts HTTP 404, which an ingress also returns when the application is missing"
     if service_of(row) == ServiceState.UNVERIFIED and not _is_served_by_name(context, application):
         return row["service_reason"]
     return ""

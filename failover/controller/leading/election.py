@@ -67,7 +67,7 @@ class Election:
         context, leadership = self.context, self.context.leadership
         before = leadership.standby
         if leadership.lease is None and self.peers.unfit:
-            raise StoreDoubt(f"this controller does not lead: {self.peers.unfit}")
+            raise StoreDoubt(f"this controller cannot become the leader: {self.peers.unfit}")
         if leadership.lease is not None or (not self.peers.outdone and await self.lead_once()):
             await leadership.keep(lambda why: context.notice("leader.lost", f"leadership lost: {why}"))
         else:
@@ -94,7 +94,7 @@ class Election:
             await context.leadership.give_up()  # it could not act, and would keep others from leading
             raise
         epoch, self.notifications.unled = context.leadership.epoch, ""
-        context.emit_event("leader", f"{context.ports.identity.holder} acts with epoch {epoch}")
+        context.emit_event("leader", f"{context.ports.identity.holder} is the leader with epoch {epoch}")
         return True
 
     async def _load_leader_state(self, reviewed: bool) -> None:
@@ -117,7 +117,7 @@ class Election:
         context.leadership.begin()
 
     async def pass_newer_fence(self) -> None:
-        """After a person's `resume`, takes an epoch above a fence that would refuse every change of ours."""
+        """After `failover resume`, takes an epoch above a fence that would otherwise reject all of this controller's changes."""
         leadership = self.context.leadership
         if leadership.epoch is not None and self.context.observed.highest_fence() > leadership.epoch:
             await leadership.give_up()
@@ -128,8 +128,9 @@ class Election:
         fence = self.context.observed.highest_fence(self.context.policy.fleet.name)
         if fence > known:
             self.context.require_operator_review(
-                f"a fence carries epoch {fence}, but this journal ends at epoch {known}: it was restored or replaced, or another "
-                "controller acts with its own; check that, then `failover resume`"
+                f"a fence carries epoch {fence}, but this journal ends at epoch {known}: the journal "
+                "was restored or replaced, or another controller is making changes with a separate "
+                "journal; check which, then run `failover resume`"
             )
 
     async def hand_over(self) -> bool:
@@ -138,7 +139,7 @@ class Election:
         if await self._leave_if_left_behind():
             context.emit_event("standby", LEFT_BEHIND)
         elif better := self.peers.outdone:
-            context.emit_event("standby", f"handing over to {better}")
+            context.emit_event("standby", f"handing over leadership to {better}")
         else:
             return False
         await context.leadership.give_up()

@@ -32,7 +32,7 @@ class FenceSweep:
         self._raised: set[str] = set()
 
     async def run(self) -> None:
-        """Until it is cancelled."""
+        """Raises outdated fences while this controller is the leader. Runs until cancelled."""
         context = self._context
         while True:
             now, epoch = context.now(), context.leadership.epoch

@@ -67,7 +67,7 @@ class Fitness:
         self._doubted[target] = self._context.now().mono
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Checks the targets periodically until cancelled."""
         try:
             while True:
                 self._turn()
@@ -131,7 +131,7 @@ class Fitness:
         if kind != CLUSTER:
             return ""
         seen = observed.inventories.get(ClusterName(name))
-        unread = (f"{ref} is unknown: {why}" for ref, why in (seen.unread if seen else ()))
+        unread = (f"the state of {ref} is unknown: {why}" for ref, why in (seen.unread if seen else ()))
         return observed.inventory_errors.get(ClusterName(name)) or next(unread, "")
 
     def _was_read(self, target: UsedTarget) -> bool:
@@ -151,7 +151,10 @@ class Fitness:
                 silent = member.asked_mono is None or now.mono - member.asked_mono > FRESH_S
                 if silent and member.error not in ("", NOT_ASKED) and member.cluster in usable:
                     why = without_name(member.error, member.cluster)
-                    yield (DATABASE, database.name), f"its member at {member.cluster} cannot be asked: {why}"
+                    yield (
+                        (DATABASE, database.name),
+                        f"the database member at {member.cluster} cannot be queried: {why}",
+                    )
                     break
 
     def _certificates(self) -> Iterator[tuple[UsedTarget, str, bool]]:
@@ -162,7 +165,11 @@ class Fitness:
                 yield (CERTIFICATE, cause.subject), cause.sentence, cause.pages
         for name, why in context.ports.unreadable_keys.items():
             if name not in context.observed.zone_errors:
-                yield (CERTIFICATE, name), f"the key of zone {name} would not outlast a restart: {why}", False
+                yield (
+                    (CERTIFICATE, name),
+                    f"the key of zone {name} could not be loaded again after a controller restart: {why}",
+                    False,
+                )
         for one in context.ports.access_warnings:
             yield (CERTIFICATE, one.cluster), one.sentence, one.page
 
@@ -185,7 +192,7 @@ class Fitness:
     async def _check(self, target: UsedTarget) -> None:
         context, (kind, name), last = self._context, target, self._checks.get(target)
         began, generation = context.now().mono, context.policy.generation
-        problem = "its check has failed; its log says why"
+        problem = "the access check failed; see the controller's log for the cause"
         try:
             found = await {ZONE: self._zone, CLUSTER: self._cluster, NOTIFIER: self._notifier}[kind](name)
             problem = next((one.sentence for one in found if not one.warning), "")
