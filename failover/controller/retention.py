@@ -15,7 +15,7 @@ EVERY_S = 3600.0
 
 
 class Deletable(Protocol):
-    """Its methods raise StoreError."""
+    """Journal storage from which old entries can be deleted. Its methods raise StoreError."""
 
     async def expired_until(self, before: datetime, at_most: int) -> int:
         """The end of the next few segments that are older than this time; 0 if there is none."""

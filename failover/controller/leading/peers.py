@@ -29,7 +29,8 @@ LASTS_S, UNCHECKED_S = 10.0, 60.0
 NO_PROOF = Lack(
     kind=PROOF,
     name="",
-    sentence="it has not shown that it could act: it does not finish its checks, or runs an earlier release",
+    sentence="the controller has not confirmed that it could take over as leader: its access "
+    "checks do not finish, or it runs an earlier release",
     plain=False,
 )
 TURNS_KEPT = 100
@@ -77,11 +78,11 @@ class Note:
         if self.unfit or not ours >= theirs:
             return ""
         if ours > theirs:
-            return "it reaches vantages or clusters, and this controller none"
+            return "that controller reaches vantages or clusters, and this controller does not"
         own_gaps, gaps = zone_gaps(self.lacks), zone_gaps(other.lacks)
         gained = {zone for zone, _ in gaps - own_gaps}
         if own_gaps < gaps and gained <= set(self.zones):
-            return f"it can use zone {', '.join(sorted(gained))}, and this controller cannot"
+            return f"that controller can use zone {', '.join(sorted(gained))}, and this controller cannot"
         return ""
 
 
@@ -169,8 +170,8 @@ class Peers:
     def _read(self, name: str, note: Note) -> bool:
         """Processes another controller's note, and returns whether its observations were accepted.
 
-        A note is newer than the note of ours that it acknowledges in `heard`. That bounds its age without using the other
-        machine's clock.
+        A peer's note is newer than this controller's note that it acknowledges in `heard`. That bounds its age without using
+        the other machine's clock.
         """
         context, before, self._notes[name] = self._context, self._notes.get(name), note
         now, earliest = (

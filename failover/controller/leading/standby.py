@@ -27,7 +27,9 @@ class Standby:
         self.followed_at: float | None = None
 
     async def follow_journal(self) -> None:
-        """A standby reads the leader's new entries. The leader writes checkpoints, from which a standby starts."""
+        """A standby controller reads the leader's new journal entries. The leader writes the checkpoints from which the others
+        start.
+        """
         context = self._context
         while True:
             try:
@@ -56,7 +58,7 @@ class Standby:
             self.members = self._context.store_space.members = await shared.members()
             for one in self.members:
                 if one.error and (one.address, one.trouble) not in known:
-                    sentence = f"etcd's member {one.name or one.address}: {one.trouble}"
+                    sentence = f"etcd member {one.name or one.address}: {one.trouble}"
                     self._context.emit_event("store.member-error", sentence, error=one.error)
             await self._context.ports.clock.sleep(MEMBERS_EVERY_S)
 

@@ -83,7 +83,7 @@ class Isolation:
 
 
 class Dispatcher:
-    """`unled`: why this process cannot lead although no other is known to; "" otherwise."""
+    """Turns conditions into alerts. `unled`: why this controller cannot lead while no other leader is known; "" otherwise."""
 
     def __init__(self, context: Context, sender: Sender | None, every_s: float) -> None:
         self._context, self._sender, self._every_s = context, sender, every_s

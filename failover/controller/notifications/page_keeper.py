@@ -22,14 +22,14 @@ from failover.paging.open_pages import (
 )
 
 READ_EVERY_S = 60.0
-"""The leader finds a page that a standby has sent without a store within this time."""
+"""Within this time, the leader finds a page that a standby controller sent while the store was unavailable."""
 Pages = CopyContent[OpenPage]
 
 
 class PageKeeper(CopyKeeper[OpenPage]):
     """Every controller that pages adds to the copy. Only a leader that has read the stored outbox adopts and removes pages."""
 
-    key, about, item = CopyKey.PAGES, "the open pages", "page"
+    key, about, item = CopyKey.PAGES, "the unresolved pages", "page"
     bytes_max, read_every_s = PAGES_BYTES_MAX, READ_EVERY_S
 
     def __init__(self, context: Context, kept: StoredOutbox) -> None:
@@ -56,9 +56,7 @@ class PageKeeper(CopyKeeper[OpenPage]):
             self._kept.outbox = adopt(before, copy.pages, {one.name for one in context.policy.notifiers})
             known = {one.id for one in before.threads}
             if keys := [one.topic.key for one in self._kept.outbox.threads if one.id not in known]:
-                sentence = (
-                    f"the store lacks open pages, which are recovered from the copy in {name}: {some(keys)}"
-                )
+                sentence = f"some unresolved pages were missing from the store, and were recovered from the copy in {name}: {some(keys)}"
                 context.emit_event("pages.recovered", sentence, cluster=name)
         return (copy.pages, copy.left_out)
 

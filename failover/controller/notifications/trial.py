@@ -32,7 +32,7 @@ async def send_trials(
     chosen = [one for one in policy.notifiers if name in ("", one.name)]
     if not policy.notifiers:
         raise UsageError(
-            "the policy has no document of kind Notifier; docs/guides/notifications.md shows some"
+            "the policy has no document of kind Notifier; see docs/guides/notifications.md for examples"
         )
     if not chosen:
         raise UsageError(unknown("notifier", name, (one.name for one in policy.notifiers)))

@@ -50,7 +50,9 @@ class ActivePolicy:
             return
         self._install(policy)
         self._observe_anew()
-        sentence = f"policy {policy.generation} in force, was {previous}{no_longer_named(before, policy)}"
+        sentence = (
+            f"policy {policy.generation} is now active, replacing {previous}{no_longer_named(before, policy)}"
+        )
         context.emit_event("policy.loaded", sentence)
         if context.leadership.acting(context.now()):
             await context.append([("", PolicyLoaded(generation=policy.generation, previous=previous))])
@@ -138,7 +140,7 @@ class ActivePolicy:
             try:
                 await self._adopt(changed)
             except FailoverError as error:
-                self.source.refuse(f"is valid, but cannot be followed: {error}")
+                self.source.refuse(f"is valid, but cannot be activated: {error}")
                 self._tell_problems()
 
     async def follow_manifests(self, every_s: float) -> None:

@@ -128,7 +128,7 @@ class PolicySource:
         """Raises UsageError while the files have problems."""
         if self.problems:
             raise UsageError(
-                f"the policy files are invalid, and manifests are read with them: {self.problems[0]}"
+                f"the policy files are invalid, so the manifests cannot be loaded: {self.problems[0]}"
             )
 
     def _read(self, bundles: Iterable[Path]) -> dict[str, str]:
@@ -207,10 +207,10 @@ class PolicySource:
         """Returns `manifest_problems`, plus the applications whose manifests are outdated because their folder awaits rendering."""
         incident = self.renderings.incident()
         sentence = (
-            f"its folder is not rendered while {incident}, and the version that was deployed last stays in force: deploy "
-            "after the incident, or take a cluster that is gone for good out of the policy"
+            f"the application's manifests are not rendered while {incident}, so the last deployed version stays in use: "
+            "deploy after the incident, or, if a cluster is permanently gone, remove it from the policy"
             if incident
-            else "its folder is still being rendered: try again, or see `failover validate`"
+            else "the application's manifests are still being rendered: try again, or see `failover validate`"
         )
         waiting = {name: (Problem(file=str(self.directory), sentence=sentence),) for name in self._unrendered}
         return {**waiting, **self.manifest_problems}
@@ -222,6 +222,6 @@ class PolicySource:
         except PolicyError:
             return None
         except Exception as error:
-            sentence = f"cannot be read, by a defect: {type(error).__name__}: {error}"
+            sentence = f"cannot be read because of an internal error: {type(error).__name__}: {error}"
             self.problems = (Problem(file=str(self.directory), sentence=sentence),)
             return None

@@ -20,7 +20,12 @@ def open_incident(context: Context) -> str:
         if verdict.subject.application is None and verdict.kind.no_longer_serves and verdict.confirmed:
             return f"{verdict.subject.cluster} is lost"
     return next(
-        (f"run {run.id} answers a loss" for run in context.open_runs() if run.plan.run_kind.answers_loss), ""
+        (
+            f"run {run.id} is handling an outage"
+            for run in context.open_runs()
+            if run.plan.run_kind.answers_loss
+        ),
+        "",
     )
 
 

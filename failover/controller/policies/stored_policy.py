@@ -26,7 +26,7 @@ from failover.store.schema import CONFINEMENT_FILE
 
 STORE = "store:"
 """The value of `--policies` for the policy in the store."""
-NO_POLICY = Problem(file=STORE, sentence="holds no policy yet: `failover policy push` brings one")
+NO_POLICY = Problem(file=STORE, sentence="holds no policy yet: upload one with `failover policy push`")
 REVISIONS_KEY = "policy"
 
 
@@ -60,7 +60,7 @@ def _key_of(number: int) -> str:
 
 
 async def read_bundle(store: Store, number: int) -> Bundle:
-    """Raises StoreError, PolicyError."""
+    """Reads the policy files of one revision from the store. Raises StoreError, PolicyError."""
     _, text = await store.get(_key_of(number)) or (0, "null")
     try:
         found: Bundle = await asyncio.to_thread(lambda: from_plain(Bundle, json.loads(text)))
@@ -74,7 +74,7 @@ async def save_revision(store: Store, bundle: Bundle, revision: PolicyRevision, 
     """Raises StoreError, and UsageError if the store's latest revision is not the one before."""
     version, known = await revisions_in(store)
     if (known[-1].number if known else 0) != revision.number - 1:
-        raise UsageError("another policy was stored at this moment")
+        raise UsageError("another policy was stored at the same time")
     key, text = _key_of(revision.number), await asyncio.to_thread(canonical_json, bundle)
     await store.cas(key, (await store.get(key) or (0, ""))[0], text, epoch=epoch)
     await store.cas(REVISIONS_KEY, version, canonical_json([*known, revision][-REVISIONS_KEPT:]), epoch=epoch)
@@ -97,7 +97,7 @@ def noted_confinement(state: Path) -> Confinement | None:
 
 
 def note_confinement(state: Path, confinement: Confinement | None) -> None:
-    """Raises StoreError."""
+    """Saves the confinement in the state directory, or deletes the saved one if it is None. Raises StoreError."""
     try:
         if confinement is None:
             (state / CONFINEMENT_FILE).unlink(missing_ok=True)

@@ -71,7 +71,7 @@ def pushes_in(reader: StoreReader) -> tuple[TeamPush, ...]:
 
 
 class TeamStore:
-    """All methods raise StoreError and PolicyError."""
+    """Reads and writes the teams' revisions in the store. All methods raise StoreError and PolicyError."""
 
     def __init__(self, store: Store) -> None:
         self.store = store
@@ -104,7 +104,7 @@ class TeamStore:
         version, index = await self._index()
         last = (await self.latest()).get(application, StoredPush())
         if last.number != revision.number - 1:
-            raise UsageError(f"another revision of {application} was stored at this moment")
+            raise UsageError(f"another revision of {application} was stored at the same time")
         stored = StoredPush(history=(*last.history, revision)[-REVISIONS_KEPT:], push=push)
         key, text = _key_of(application, revision.number), await asyncio.to_thread(canonical_json, stored)
         await self.store.cas(key, (await self.store.get(key) or (0, ""))[0], text, epoch=epoch)

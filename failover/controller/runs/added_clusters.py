@@ -25,6 +25,6 @@ def emptied_meanwhile(context: Context, run: Run, step: ChangeRecordsStep) -> Re
         if counted_on and context.observed.ready_at(row.cluster, row.workload) == 0:
             return refuse(
                 "stale-plan",
-                f"{row.cluster} has no ready replica of {row.workload} any more, and gets no clients",
+                f"{row.cluster} has no ready replica of {row.workload} any more, so traffic is not moved there",
             )
     return None
