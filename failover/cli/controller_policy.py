@@ -49,12 +49,12 @@ class PolicyOptions:
     by_name: bool = False
 
     def source(self) -> PolicySource:
-        """Raises Stop for options that do not go together."""
+        """Return the policy source that the options select. Raises Stop for incompatible options."""
         stored = str(self.folder) == STORE
         if (self.seed and not stored) or (self.until_pushed and stored):
             raise Stop(
                 exit_codes.USAGE,
-                f"--seed-policies goes with `--policies {STORE}`, and --until-pushed with a folder",
+                f"--seed-policies requires `--policies {STORE}`, and --until-pushed requires a policy folder",
             )
         if self.by_name and self.secrets is None:
             raise Stop(exit_codes.USAGE, "--secrets-by-name needs --secrets")
@@ -62,11 +62,11 @@ class PolicyOptions:
             if self.secrets or self.programs:
                 raise Stop(
                     exit_codes.USAGE,
-                    f"--secrets and --allow-exec bound a pushed policy: add `--policies {STORE}`",
+                    f"--secrets and --allow-exec apply only to a pushed policy: add `--policies {STORE}`",
                 )
             return PolicySource(self.folder)
         if self.secrets is not None and not self.secrets.is_dir():
-            raise Stop(exit_codes.USAGE, f"--secrets {self.secrets} is no folder")
+            raise Stop(exit_codes.USAGE, f"--secrets {self.secrets} is not a folder")
         confinement = Confinement(
             secrets=str(self.secrets.resolve()) if self.secrets else "",
             programs=self.programs,
@@ -112,7 +112,7 @@ async def require_no_pushed_policy(store: Store, state: Path, log: Callable[[str
                 exit_codes.USAGE,
                 f"{sentence}: start with `--policies {STORE}`. To go back to a folder, stop all controllers and remove {state / CONFINEMENT_FILE}",
             )
-        log(f"warning: {sentence}, and this controller follows a folder instead")
+        log(f"warning: {sentence}, but this controller uses a policy folder instead")
     note_confinement(state, None)
 
 

@@ -70,7 +70,7 @@ def run_controller(
     member_certificate: Path | None = None,
     authority: Path | None = None,
 ) -> None:
-    """Until SIGTERM or Ctrl-C."""
+    """Run the controller until SIGTERM or Ctrl-C."""
     host, port = listen_address(listen) if listen else ("", 0)
     if metrics:
         listen_address(metrics)
@@ -100,7 +100,9 @@ def run_controller(
                 )
             except OSError as error:
                 raise Stop(
-                    exit_codes.ERROR, f"it cannot wait for a store in {state}, on {listen}: {why_of(error)}"
+                    exit_codes.ERROR,
+                    "the controller cannot wait for its initial store (state directory "
+                    f"{state}, listen address {listen}): {why_of(error)}",
                 ) from None
         way_back: Attachment | None = None
         while True:  # a detach or an attach ends one controller, and begins the next on the new store
@@ -108,7 +110,8 @@ def run_controller(
             finish_detach(state)
             if store is not None and not await follow_store(state, store):
                 log_line(
-                    f"this store was detached from {store}, and stays so until `failover store attach`: see runbooks/store-without-quorum.md"
+                    f"this store was detached from {store}, and stays detached until you run "
+                    "`failover store attach`: see runbooks/store-without-quorum.md"
                 )
             way_back = (way_back or _way_back(state, store)) if detached_from(state) else None
             await _controller(
@@ -154,7 +157,9 @@ async def _controller(
     policy = policies.load()
     ours = [one.name for one in policy.fleet.vantages if one.controller]
     if vantage not in ours and (vantage or len(ours) > 1):
-        raise Stop(exit_codes.USAGE, f"--vantage has to name this controller's vantage: {', '.join(ours)}")
+        raise Stop(
+            exit_codes.USAGE, f"--vantage has to name this controller's vantage, one of: {', '.join(ours)}"
+        )
     for warning in policies.warnings:
         log_line(str(warning))
     counted = MetricsSink() if metrics else None
@@ -201,7 +206,9 @@ class ControllerProcess:
         self._listeners: Listeners = Listeners(self._controller)
 
     async def run(self, host: str, port: int, certificate: ServedCertificate | None) -> None:
-        """Until cancelled, or until the store has moved; any part that fails ends the process, for its supervisor to restart."""
+        """Serve until cancelled, or until the store is detached or attached. A failing part ends the process, for its supervisor
+        to restart.
+        """
         try:
             if certificate is not None:
                 await self._listen(host, port, certificate)
@@ -222,7 +229,7 @@ class ControllerProcess:
                 # Other controllers learn the sentence alone, so it has the command.
                 option = "--new-ca" if one.subject == CA else "--renew"
                 sentence = f"{one.sentence}; `failover install {option}` replaces it"
-                yield replace(one, sentence=sentence, remedy="That restarts one controller at a time.")
+                yield replace(one, sentence=sentence, remedy="The command restarts one controller at a time.")
             else:
                 yield one
 
@@ -248,7 +255,7 @@ class ControllerProcess:
             ) from None
 
     async def _serve_while_acting(self) -> None:
-        """Listen for commands only while this controller is active, or has the state directory to itself."""
+        """Listen for commands only while this controller is the leader, or has the state directory to itself."""
         while True:
             wanted = self._controller.acting or self._controller.ports.shared_store is not None
             if wanted and not self._listeners.commands_open:
@@ -264,8 +271,12 @@ def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]
     client = Path(store.certificate) if store and store.certificate else None
     served = around.certificate.absolute() if around.certificate else None
     files = (
-        ("etcd", around.member_certificate, "Give the member of etcd a new one."),
-        ("etcd's client", client if client != served else None, "Write a new one to the same files."),
+        ("etcd", around.member_certificate, "Give the etcd member a new certificate."),
+        (
+            "etcd's client",
+            client if client != served else None,
+            "Write a new certificate and key to the same files.",
+        ),
         (
             CA,
             Path(store.ca) if store and store.ca else around.authority,

@@ -37,7 +37,7 @@ class Place:
 
     @property
     def has_folder(self) -> bool:
-        """Whether there are policy files, or the person has said that there are."""
+        """Whether the policy directory exists, or was given with `--policies`."""
         return str(self.policies) != "store:" and (self.named or self.policies.exists())
 
     @property
@@ -61,7 +61,8 @@ def place_of(state: Path | None, policies: Path | None = None, take_over: bool =
     if remote is not None and take_over:
         raise Stop(
             exit_codes.USAGE,
-            "--take-over works only on a controller's machine, with --state: a remote client never does the work itself",
+            "--take-over works only on a controller's machine, with --state: a "
+            "remote client cannot take over a controller's lease",
         )
     return replace(local_place(state, policies), take_over=take_over, remote=remote)
 
@@ -81,7 +82,8 @@ def environment_context() -> "ClientContext | None":
     if os.environ.get(CONFIG_VARIABLE):
         raise Stop(
             exit_codes.USAGE,
-            f"${given[0]} and ${CONFIG_VARIABLE} are both set: unset one, or choose a context of the client file by --context",
+            f"${given[0]} and ${CONFIG_VARIABLE} are both set: unset one, or choose "
+            "a context of the client file with --context",
         )
     from failover.cli.client.environment import context_from
 
@@ -89,7 +91,7 @@ def environment_context() -> "ClientContext | None":
 
 
 def chosen_context() -> "ClientContext | None":
-    """Raises Stop, LocalFault."""
+    """Return the selected client context, or None to work on local state. Raises Stop, LocalFault."""
     if (context := environment_context()) is not None:
         return context
     name, files = (
@@ -125,7 +127,7 @@ def policy_directory(option: Path | None) -> Path:
 
 
 def actor() -> str:
-    """The person at the keyboard: user and host."""
+    """Return the current user as `user@host`."""
     import getpass
     import socket
 
@@ -134,7 +136,7 @@ def actor() -> str:
 
 
 def own_kubeconfig(option: str) -> str:
-    """The person's own kubeconfig, as kubectl finds it. In a list, empty entries and empty files count for nothing."""
+    """Find the user's kubeconfig as kubectl does. Empty entries and empty files in a list are ignored."""
     from failover.policy.path_lists import files_of
 
     text = option or os.environ.get("KUBECONFIG", "").strip(":") or str(Path.home() / ".kube" / "config")

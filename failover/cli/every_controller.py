@@ -88,7 +88,7 @@ def live_problems(context: ClientContext) -> list[Row]:
     found += [_about(name, f"was not checked: {stop.sentence}") for name, stop in answers.failures.items()]
     for one in answers.unasked:
         if one["state"] != "silent":
-            sentence = "no address of the client file reaches it, so only its own regular checks count"
+            sentence = "is not reachable at any address in the client file, so only the results of its own periodic checks are used"
             found.append(_about(name_of(one), sentence, warning=True))
     return [*found, *reported_problems(answers.unasked)]
 
@@ -98,9 +98,11 @@ def reported_problems(controllers: Sequence[ControllerRow]) -> Iterator[Row]:
     for one in controllers:
         name = name_of(one)
         if one["state"] == "silent":
-            yield _about(name, "is silent, so nothing shows that it could act")
+            yield _about(
+                name, "is silent (not reporting), so it is unknown whether it could take over as leader"
+            )
         elif not one.get("checked"):
-            yield _about(name, "has not shown yet that it could act")
+            yield _about(name, "has not yet confirmed that it could take over as leader")
         for lack in one.get("lacks", ()):
             if lack["kind"] in (ZONE, CLUSTER, NOTIFIER):
                 target = f"notifier {lack['name']}" if lack["kind"] == NOTIFIER else lack["name"]

@@ -8,7 +8,7 @@ REFUSED = 4
 PARTIAL = 5
 USAGE = 64
 INTERRUPTED = 130
-"""Ctrl-C, as every shell counts it."""
+"""The exit code that shells use for Ctrl-C."""
 
 
 class Stop(Exception):

@@ -24,19 +24,25 @@ from failover.cli.exit_codes import Stop
 
 Secrets = Annotated[
     Path | None,
-    typer.Option("--secrets", metavar="DIR", help="The only folder whose files a pushed policy may name."),
+    typer.Option(
+        "--secrets",
+        metavar="DIR",
+        help="The only folder from which a pushed policy may read files, such as keys and kubeconfigs.",
+    ),
 ]
 AllowExec = Annotated[
     list[str] | None,
     typer.Option(
         "--allow-exec",
         metavar="PATH",
-        help="A credential plugin that a pushed policy may name (repeatable).",
+        help="A credential plugin that a pushed policy may run (repeatable).",
     ),
 ]
 SeedPolicies = Annotated[
     Path | None,
-    typer.Option("--seed-policies", metavar="DIR", help="Store this policy first, if the store has none."),
+    typer.Option(
+        "--seed-policies", metavar="DIR", help="Initial policy to load into the store, if the store has none."
+    ),
 ]
 StoreUrl = Annotated[
     str,
@@ -49,14 +55,17 @@ StoreUrl = Annotated[
 VantageOption = Annotated[
     str,
     typer.Option(
-        "--vantage", metavar="NAME", help="This controller's vantage, if several have `controller: true`."
+        "--vantage",
+        metavar="NAME",
+        help="Name of this controller's vantage. Required if several vantages have `controller: true`.",
     ),
 ]
 SecretsByName = Annotated[
     bool,
     typer.Option(
         "--secrets-by-name",
-        help="Find each file of a pushed policy in --secrets by its bare name, as a mounted Secret has it.",
+        help="Look up the files that a pushed policy refers to in --secrets by file name "
+        "only, without directories, as in a mounted Secret.",
     ),
 ]
 Controllers = Annotated[
@@ -68,7 +77,9 @@ SourceAddress = Annotated[str, typer.Option("--source-address", help="Send probe
 SeedToken = Annotated[
     Path | None,
     typer.Option(
-        "--seed-token-file", help="Without a store, wait until `failover install` sends one with this token."
+        "--seed-token-file",
+        help="If no store exists yet, wait for `failover install` to send the initial "
+        "store, authenticated by the token in this file.",
     ),
 ]
 UntilPushed = Annotated[
@@ -90,7 +101,7 @@ CaCert = Annotated[
     Path | None,
     typer.Option(
         "--ca-cert",
-        help="Without etcd: PEM certificate of the CA of --tls-cert. `status` warns before it expires.",
+        help="Without etcd: PEM certificate of the CA that signed --tls-cert. `status` warns before it expires.",
     ),
 ]
 
@@ -134,7 +145,9 @@ def run(
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
-    """Run the controller: it probes the clusters, judges them, and fails over. With `--policies store:` it follows pushed policies."""
+    """Run the controller: it probes the clusters, evaluates their health, and fails over. With `--policies store:` it uses pushed
+    policies.
+    """
     from failover.cli.controller_policy import PolicyOptions
     from failover.cli.controller_process import run_controller
     from failover.cli.processes import supervise
@@ -142,7 +155,7 @@ def run(
 
     supervise(health, json_logs=log_format is LogFormat.JSON)
     if not store and (store_ca or store_cert or store_key):
-        raise Stop(exit_codes.USAGE, "--store-ca, --store-cert and --store-key go with --store")
+        raise Stop(exit_codes.USAGE, "--store-ca, --store-cert and --store-key require --store")
     run_controller(
         state_directory(state),
         PolicyOptions(
@@ -169,7 +182,7 @@ def run(
 
 @app.command(rich_help_panel=SETUP)
 def vantage(
-    name: Annotated[str, typer.Option("--name", help="The name given in the policy.")],
+    name: Annotated[str, typer.Option("--name", help="The vantage's name in the policy.")],
     controller: Controllers,
     token_file: TokenFile,
     ca_file: CaFile = None,
@@ -186,7 +199,7 @@ def vantage(
 
 @app.command(rich_help_panel=SETUP)
 def heartbeat(
-    cluster: Annotated[str, typer.Option("--cluster", help="The name given in the policy.")],
+    cluster: Annotated[str, typer.Option("--cluster", help="The cluster's name in the policy.")],
     controller: Controllers,
     token_file: TokenFile,
     ca_file: CaFile = None,
@@ -208,7 +221,7 @@ def heartbeat(
 
 @app.command("vantage-token", rich_help_panel=SETUP)
 def vantage_token(
-    file: Annotated[Path, typer.Argument(metavar="FILE", help="Written with mode 0600.")],
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="File to write the token to, with mode 0600.")],
 ) -> None:
     """Make a token for a vantage or for heartbeats, and print its digest for the policy."""
     from failover.cli.actions.validate import make_token
@@ -223,7 +236,7 @@ def validate(
         bool,
         typer.Option(
             "--live",
-            help="Also ask every cluster, every DNS provider, and the vantages of a running controller.",
+            help="Also check every cluster, every DNS provider, and the vantages of a running controller.",
         ),
     ] = False,
     state: State = None,

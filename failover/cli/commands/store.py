@@ -12,7 +12,10 @@ from failover.cli.directories import place_of
 @store_app.command("backup")
 def store_backup(
     target: Annotated[
-        Path, typer.Argument(metavar="DIR", help="A directory on this machine that holds no store.")
+        Path,
+        typer.Argument(
+            metavar="DIR", help="Destination directory on this machine. It must not already contain a store."
+        ),
     ],
     keep: Annotated[
         int | None,
@@ -20,12 +23,12 @@ def store_backup(
             "--keep",
             metavar="COUNT",
             min=1,
-            help="Write the backup into a new directory in DIR, named by the time, and keep only the newest COUNT.",
+            help="Write the backup into a new timestamped directory in DIR, and keep only the newest COUNT backups.",
         ),
     ] = None,
     state: State = None,
 ) -> None:
-    """Take a backup of the store while the controllers run. With a client file it needs an admin of the whole fleet."""
+    """Take a backup of the store while the controllers run. With a client file, you must be an admin of the whole fleet."""
     from failover.cli.store_moves import backup
 
     backup(place_of(state), target, keep)
@@ -36,12 +39,17 @@ def store_copy(
     source: Annotated[
         str, typer.Argument(metavar="FROM", help="A state directory, or etcd://HOST:PORT,…/PREFIX.")
     ],
-    target: Annotated[str, typer.Argument(metavar="TO", help="A directory or a prefix that holds no store.")],
+    target: Annotated[
+        str,
+        typer.Argument(
+            metavar="TO", help="Destination directory or etcd prefix. It must not already contain a store."
+        ),
+    ],
     ca: StoreCa = None,
     certificate: StoreCert = None,
     key: StoreKey = None,
 ) -> None:
-    """Copy a store to etcd, or into a new directory as a backup. After an interruption, give the same command again."""
+    """Copy a store to etcd, or into a new directory as a backup. After an interruption, run the same command again."""
     from failover.cli.store_moves import copy
 
     copy(source, target, ca, certificate, key)

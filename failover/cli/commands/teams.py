@@ -17,7 +17,7 @@ Repository = Annotated[
 ]
 TeamApplication = Annotated[str, typer.Argument(metavar="APPLICATION")]
 TeamDryRun = Annotated[
-    bool, typer.Option("--dry-run", help="Validate, show the difference, and change nothing.")
+    bool, typer.Option("--dry-run", help="Validate and show the diff, but change nothing.")
 ]
 
 
@@ -75,9 +75,7 @@ def app_rollback(
     application: TeamApplication,
     revision: Annotated[
         int,
-        typer.Argument(
-            metavar="REVISION", min=0, help="The one before the last by default.", show_default=False
-        ),
+        typer.Argument(metavar="REVISION", min=0, help="Default: the previous revision.", show_default=False),
     ] = 0,
     reason: Reason = "",
     replace: Replace = None,

@@ -91,7 +91,7 @@ def dns_selftest(
 
 @dns_app.command("history")
 def dns_history(
-    name: Annotated[str, typer.Argument(metavar="NAME", help="Only this name, or this zone.")] = "",
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Only this DNS name or zone.")] = "",
     state: State = None,
     policies: Policies = None,
     output: Output = render.Format.TABLE,
@@ -126,7 +126,7 @@ def dns_plan(
 
 dns_app.command(
     "repair",
-    help="Write the records that a zone should hold: after a change outside failover, or an outage of its provider.",
+    help="Restore a zone's desired records, after a change outside failover or an outage of the DNS provider.",
 )(mover("repair", ZoneArgument))
 dns_app.command("adopt", help="Adopt existing records that failover did not write, as they are.")(
     mover("adoption", ZoneArgument)
@@ -156,7 +156,9 @@ def dns_release(
             f"{label} in zone {one['zone']} is released: failover no longer watches it, and has left its records as they are"
         )
     if not answer["released"]:
-        render.line(f"nothing to release: {answer['name']} is no name of failover, or was released before")
+        render.line(
+            f"nothing to release: the DNS name {answer['name']} is not managed by failover, or was released before"
+        )
 
 
 @dns_app.command("prepare")
@@ -172,8 +174,9 @@ def dns_prepare(
 ) -> None:
     """Create the Route 53 health checks that a zone needs, after a confirmation.
 
-    Steered latency and failover names need one check that always fails; their records stay as they are. With `prepare: true`,
-    each endpoint gets a check beside its weighted records, so that Route 53 leaves out a dead one also while its API is down.
+    DNS names with `steer` and latency or failover routing need one check that always fails; their records stay as they are.
+    With `prepare: true`, each endpoint gets a check on its weighted records, so that Route 53 stops returning a dead endpoint
+    even while the Route 53 API is down.
     """
     from failover.cli.prepare_checks import prepare_checks
     from failover.cli.run_plan import NOTHING_CHANGED, move
@@ -183,8 +186,8 @@ def dns_prepare(
         render.data(found, output)
         raise Stop(exit_codes.DONE)
     render.print_message(
-        "Next, the health checks are attached to the weighted records. Addresses and weights stay the same, "
-        "so a plan shows these names as adopted unchanged."
+        "Next, the health checks are attached to the weighted records. Addresses and weights stay "
+        "the same, so a plan shows these DNS names as adopted unchanged."
     )
     code = move(
         place_of(state, policies, take_over),

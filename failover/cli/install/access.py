@@ -42,7 +42,7 @@ class ClientFile:
                 self.path, self.context = file, read_context([file], chosen if chosen in names else names[0])
 
     def write(self, controllers: Sequence[str], ca: str) -> ClientContext:
-        """A new context gets a new token, and becomes the current one."""
+        """Save the addresses and CA in the fleet's context. A new context gets a new token, and becomes the current one."""
         known = self.context
         if known is None or (known.controllers, known.ca) != (tuple(controllers), ca):
             data: dict[str, Any] = read_client_file(self.path) if self.path.exists() else {"contexts": []}
@@ -64,26 +64,31 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
     if has_store and client.context is None:
         raise Stop(
             exit_codes.ERROR,
-            f"fleet {policy.fleet.name} is installed, and {client.path} has no context for it. Nothing was changed.\n"
-            "  Ask an admin for a client file (`failover user add`), and name it in $FAILOVER_CONFIG. If all are lost: see docs/guides/installation.md",
+            f"fleet {policy.fleet.name} is installed, but {client.path} has no context for it. Nothing was "
+            "changed.\n"
+            "  Ask an admin for a client file (`failover user add`), and set $FAILOVER_CONFIG to its path. If "
+            "all client files are lost, see docs/guides/installation.md",
         )
     user = user_with(policy.users, client.context.token) if client.context else None
     if has_store or (user is not None and user.owns_policy):
         return False
     if user is not None:
         raise Stop(
-            exit_codes.REFUSED, f"{client.path} makes you {user.name}, who is no admin of the whole fleet"
+            exit_codes.REFUSED,
+            f"{client.path} authenticates you as {user.name}, who is not an admin of the whole fleet",
         )
     if any(one.name == name for one in policy.users):
         raise Stop(
             exit_codes.USAGE,
-            f"{client.path} has no token of a user in the policy, and the name {name!r} is taken. Nothing was changed.\n"
-            "  Name an admin's client file in $FAILOVER_CONFIG, or add yourself as a new admin by `--admin NAME`.",
+            f"{client.path} has no token of a user in the policy, and the user name {name!r} is "
+            "taken. Nothing was changed.\n"
+            "  Set $FAILOVER_CONFIG to an admin's client file, or add yourself as a new admin "
+            "with `--admin NAME`.",
         )
     if not re.fullmatch(NAME_PATTERN, name) or name == "automation":
         raise Stop(
             exit_codes.USAGE,
-            f"{name!r} cannot be the first admin's name: it is reserved, or no name. Choose another by --admin.",
+            f"{name!r} cannot be the first admin's name: it is reserved or invalid. Choose another with --admin.",
         )
     return True
 
@@ -115,7 +120,8 @@ def show_unit(name: str, client: ClientContext, fleet: str) -> None:
     ]
     render.line()
     render.paragraph(
-        f"Vantage {name}: on its machine, install failover, add a user failover, and give it {name}.token and {ca} in /etc/failover. Then enable this unit:"
+        f"Vantage {name}: on its machine, install failover, create the user `failover`, and copy {name}.token "
+        f"and {ca} to /etc/failover, owned by that user. Then enable this systemd unit:"
     )
     render.block(
         (SYSTEMD / "failover-vantage.service")

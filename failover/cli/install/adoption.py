@@ -15,14 +15,17 @@ REASON = "failover install: adopts an earlier installation"
 
 
 def offer_adoption(remote: Place, *, adopt: bool, yes: bool) -> int:
-    """Returns the exit code. `yes` alone adopts nothing, because it confirms only the installation. Raises Stop."""
+    """Show the review, and adopt the records if the user agrees. Returns the exit code.
+
+    `yes` alone adopts nothing, because it confirms only the installation. Raises Stop.
+    """
     status = read_status(remote)
     if not (status["doubt"] or adopt):
         return exit_codes.DONE
     if status["doubt"] and (status["runs"] or status["pause"] or status["freeze"]):
         render.paragraph(
-            "Changes are blocked, and this store has runs, a pause or a freeze of its own, so `install` adopts nothing. "
-            "Review `failover status`, then type `failover resume`."
+            "Changes are blocked because the journal is unverified. `install` adopts nothing, because this store already "
+            "has runs, a pause or a freeze. Review `failover status`, then type `failover resume`."
         )
         return exit_codes.PARTIAL if adopt else exit_codes.DONE
     plans = {zone["name"]: plan_only(remote, _adoption(zone["name"])) for zone in status["zones"]}
@@ -53,8 +56,9 @@ def _show_review(doubt: str, plans: Mapping[str, Row]) -> None:
     if doubt:
         render.line()
         render.paragraph(
-            "An earlier installation has acted in this fleet, so changes are blocked until you have reviewed it. "
-            "Check that none of its controllers still runs, and that the replicas and DNS records are as you want them."
+            "An earlier installation has made changes in this fleet, so changes are blocked until you "
+            "have reviewed the fleet. Check that no controller of that installation still runs, and "
+            "that the replicas and DNS records are as you want them."
         )
     for zone, answer in plans.items():
         render.line(f"DNS records to adopt unchanged in zone {zone}:")

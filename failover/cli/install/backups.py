@@ -54,24 +54,29 @@ def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> Path:
         try:
             head = _fetch(site, pod, "controller", [COPY_THE_STORE], target)
         except (TargetError, StoreError, NoStore) as error:
-            problems.append(f"{site.name} gives no backup: {error}")
+            problems.append(f"cannot get a backup from {site.name}: {error}")
         else:
             render.line(f"{target} has a backup of the store, verified up to entry {head}")
             return target
     raise Stop(
         exit_codes.ERROR,
         "\n".join(
-            (*(problems or ["No controller runs any more."]), "`--no-backup` goes on without a backup.")
+            (
+                *(problems or ["No controller is running to provide a backup."]),
+                "Add `--no-backup` to continue without a backup.",
+            )
         ),
     )
 
 
 def fetch_scheduled(site: Site, name: str, folder: Path, timeout_s: float) -> Path:
-    """`name`: of a backup on the cluster's volume, or `latest`. Returns its directory on this machine. Raises Stop, OSError."""
+    """Download the scheduled backup `name`, or `latest`, from the cluster's volume. Returns its local directory. Raises Stop,
+    OSError.
+    """
     if not site.get(f"{CORE}/persistentvolumeclaims/{CLAIM}"):
         raise Stop(
             exit_codes.USAGE,
-            f"--restore: {site.name} has no volume {CLAIM}, because its values never had a `backups.schedule`",
+            f"--restore: {site.name} has no volume {CLAIM}, because `backups.schedule` was never set in its Helm values",
         )
     target = folder / f"{new_name()}-from-{site.name}"
     try:
@@ -83,7 +88,7 @@ def fetch_scheduled(site: Site, name: str, folder: Path, timeout_s: float) -> Pa
 
 
 def _fetch(site: Site, pod: str, container: str, script: Sequence[str], target: Path) -> int:
-    """The directory appears only once its journal is verified. Returns the number of the last entry."""
+    """Download a backup to `target`, which appears only once its journal is verified. Returns the number of the last entry."""
     target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".") as work:
         (draft := Path(work) / "backup").mkdir(mode=0o700)

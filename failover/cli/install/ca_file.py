@@ -18,7 +18,7 @@ LIFE = timedelta(days=7300)
 
 
 def read_authority(folder: Path) -> Authority | None:
-    """Raises LocalFault."""
+    """Read the CA from the folder, or return None if there is none. Raises LocalFault."""
     if not (folder / FILE).exists():
         return None
     data = read_private_file(folder / FILE, "key of the CA")

@@ -51,7 +51,7 @@ def blocked_paths(layout: Layout, policy: Policy, lost: Collection[str], timeout
     for site in layout.sites:
         others = [(one, one.address or {}) for one in layout.controllers if one is not site]
         if site.controller:
-            reach = [(f"the member of etcd in {one.name}", at["host"], at["etcdPort"]) for one, at in others]
+            reach = [(f"the etcd member in {one.name}", at["host"], at["etcdPort"]) for one, at in others]
             orders[site] = {"reach": [*reach, *(peer_of(one) for one, _ in others)], "read": clusters}
         elif site.vantage:
             orders[site] = {
@@ -68,14 +68,14 @@ def unseen(layout: Layout, remote: Place) -> Iterator[str]:
         yield stop.sentence
         return
     if not is_current(status):
-        yield f"no controller acts ({status.get('controller')})"
+        yield f"no controller is the leader ({status.get('controller')})"
         return
     states = {one["vantage"]: one["state"] for one in status.get("controllers", ())}
     for site in layout.controllers if len(layout.controllers) > 1 else ():
         if states.get(site.name) not in ("acts", "stands by"):
             yield f"{site.name}: its controller is {states.get(site.name, 'silent')}"
     yield from (
-        f"the member of etcd at {one['address']} {one['trouble']}"
+        f"the etcd member at {one['address']} {one['trouble']}"
         for one in status.get("members", ())
         if one["trouble"]
     )
@@ -83,11 +83,11 @@ def unseen(layout: Layout, remote: Place) -> Iterator[str]:
     for site in layout.sites:
         if (site.controller or site.vantage) and votes.get(site.name) != "ok":
             why = (
-                ": fewer than two of its references answer; name others by --reference"
+                ": it reaches fewer than two of the reference addresses that test its own network; set others with --reference"
                 if votes.get(site.name) == "suspects itself"
                 else ""
             )
-            yield f"{site.name}: its vantage has no vote{why}"
+            yield f"{site.name}: its vantage is not voting{why}"
 
 
 def await_verdicts(remote: Place) -> None:
@@ -108,18 +108,21 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
     if any(
         sum(not one.region for one in vantage.references) < REFERENCES_NEEDED for vantage in fleet.vantages
     ):
-        yield "two addresses outside your regions, by which a vantage checks its own network: --reference ADDRESS, twice"
+        yield (
+            "two addresses outside your regions, which vantages use to check their "
+            "own network: pass --reference ADDRESS twice"
+        )
     if unfenced := [
         one.name for one in fleet.clusters if one.fence not in (FenceMode.POLICY, FenceMode.BEST_EFFORT)
     ]:
-        yield f"a `fence` in the entries of {some(unfenced)}"
+        yield f"a `fence` setting in the policy's cluster entries for {some(unfenced)}"
     if silent := [
         one.name for one in fleet.clusters if not is_reachable(one) and one.name not in fleet.witnesses
     ]:
         yield f"an endpoint for {some(silent)}: `failover join CONTEXT --endpoint …`"
     if not policy.zones:
-        yield "a DNSZone, and `dns` in each application, so that clients follow the replicas"
+        yield "a DNSZone, and `dns` in each application, so that traffic moves with the replicas"
     if not policy.notifiers:
-        yield "a Notifier, so that somebody is told"
+        yield "a Notifier, so that you receive alerts"
     if manual := [one.name for one in policy.applications if one.mode is not Mode.AUTO]:
         yield f"`mode: auto` in {some(manual)}, then `failover policy push`"

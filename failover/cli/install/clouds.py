@@ -46,7 +46,7 @@ class Disks:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cloud:
-    """`version`: a part of its API servers' version. `label`: how a label of its nodes begins."""
+    """A managed Kubernetes service. `version`: a substring of its API server version. `label`: a prefix of its node labels."""
 
     name: str
     version: str
@@ -143,15 +143,21 @@ def new_ports(site: Site) -> Iterator[str]:
     elif ranges := service["loadBalancerSourceRanges"]:
         yield f"{begin} open to {', '.join(ranges)}."
     elif cloud is None and any(_asks_for_internal(annotations, one) for one in CLOUDS):
-        yield f"{begin} open at its load balancer, which is public unless its provider reads your annotations."
+        yield (
+            f"{begin} open at its load balancer, which is public unless its provider "
+            "supports your internal load balancer annotations."
+        )
     elif cloud is not None and _is_internal(annotations, balancer_class, cloud):
         yield f"{begin} open at an internal load balancer, which the other regions and this machine have to reach."
     else:
-        yield f"{begin} public at its load balancer, behind TLS and a token or a client certificate. `service.loadBalancerSourceRanges` in --values narrows that."
+        yield (
+            f"{begin} public at its load balancer, behind TLS and a token or a client certificate. To "
+            "restrict access, set `service.loadBalancerSourceRanges` in --values."
+        )
 
 
 def proposals(site: Site) -> Iterator[str]:
-    """The plan's sentence on the proposed values that are new and in force."""
+    """Describe, for the plan, the proposed values that are new and that the user has not overridden."""
     proposed = site.values.get("proposed", {})
     if proposed == site.installed.get("proposed", {}) or (cloud := cloud_of(site)) is None:
         return
@@ -167,12 +173,14 @@ def proposals(site: Site) -> Iterator[str]:
     if (name := proposed.get("storageClass")) and name == site.values["storageClass"]:
         new = site.values.get("newStorageClass")
         found.append(
-            f"a new StorageClass {name} of {new['provisioner']}" if new else f"the StorageClass {name}"
+            f"a new StorageClass {name} with provisioner {new['provisioner']}"
+            if new
+            else f"the StorageClass {name}"
         )
     if found:
-        yield f"{site.name} is {cloud.name}, so it gets {'; and '.join(found)}. Your --values come first ({cloud.page})."
+        yield f"{site.name} is {cloud.name}, so it gets {'; and '.join(found)}. Your --values take precedence ({cloud.page})."
 
 
 def without_driver(cloud: Cloud | None, drivers: Collection[str] | None) -> list[Disks]:
-    """`drivers`: None where they are unknown."""
+    """Return the cloud's disk types whose CSI driver is not installed. Empty if `drivers` is None (unknown)."""
     return [one for one in cloud.disks if one.driver not in drivers] if cloud and drivers is not None else []

@@ -24,15 +24,24 @@ from failover.policy.lint.unprobed import unprobed_notes
 
 
 def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: Collection[str]) -> list[str]:
-    """Returns what a controller cannot use. `unchecked`: lost clusters, to which no path was tried. Raises Stop."""
+    """Print the controllers' findings, and return the zones, clusters and notifiers that a controller cannot use.
+
+    `unchecked`: lost clusters, whose network paths were not tested. Raises Stop.
+    """
     render.line(
-        f"\nfailover runs in {', '.join(one.name for one in layout.sites if one.parts)}, and every path works between its parts and to the API servers"
-        f"{', except to ' + ', '.join(sorted(unchecked)) if unchecked else ''}."
+        "\n"
+        f"failover runs in {', '.join((one.name for one in layout.sites if one.parts))}, and "
+        "every path works between its components and to the API "
+        f"servers{', except to ' + ', '.join(sorted(unchecked)) if unchecked else ''}."
     )
     for name in sorted(unchecked):
-        back = f" If it comes back, `{uninstalling(context_of(remote, name))}` removes its release, which has the fleet's keys."
+        back = (
+            f" If the cluster comes back, run `{uninstalling(context_of(remote, name))}` to "
+            "remove its Helm release, which still has the fleet's keys."
+        )
         render.paragraph(
-            f"The path to {name} was not tried. If it is lost for good: `failover unjoin {name} --gone`.{back * (name == wanted.replace)}"
+            f"The network path to {name} was not tested. If that cluster is lost for good: "
+            f"`failover unjoin {name} --gone`.{back * (name == wanted.replace)}"
         )
     assert remote.remote is not None
     with suppress(Stop):
@@ -74,9 +83,9 @@ def show_next_steps(remote: Place, layout: Layout, wanted: Installing, client: a
         for one in layout.controllers
         if one.address and one.chart_values["dashboard"]["enabled"]
     ]:
-        linked = policy.fleet.dashboard_url or "that of the controller which sends them"
+        linked = policy.fleet.dashboard_url or "the page of the controller that sends them"
         render.paragraph(
-            f"The live page is at {', '.join(pages)}, with your token as the password. Notifications link {linked}."
+            f"The live page is at {', '.join(pages)}, with your token as the password. Notifications link to {linked}."
         )
     folder = folder_of(remote.state, policy.fleet.name)
     key = (
@@ -84,11 +93,14 @@ def show_next_steps(remote: Place, layout: Layout, wanted: Installing, client: a
         if (folder / ca_file.FILE).exists()
         else ". The CA's key is not on this machine"
     )
-    render.paragraph(f"Commands use {client.path}. Keep a copy of it{key}.")
+    render.paragraph(f"Commands use the client file {client.path}. Keep a copy of it{key}.")
     if os.environ.get(STATE_VARIABLE) and not os.environ.get("FAILOVER_CONFIG"):
-        render.paragraph(f"${STATE_VARIABLE} is set, and comes first: `export FAILOVER_CONFIG={client.path}`")
+        render.paragraph(
+            f"${STATE_VARIABLE} is set and takes precedence over the client file. To use the "
+            f"installed controllers: `export FAILOVER_CONFIG={client.path}`"
+        )
     if needed := list(checks.needed_for_auto(policy)):
-        render.line("For `mode: auto`, it still needs:")
+        render.line("For `mode: auto`, the fleet still needs:")
         for sentence in needed:
             render.paragraph(sentence, indent="  ")
     for note in unprobed_notes(policy):
