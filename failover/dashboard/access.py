@@ -43,7 +43,7 @@ def names_loopback(header: str) -> bool:
 
 
 def read_password(path: Path) -> str:
-    """Raises LocalFault."""
+    """Reads the dashboard password from a file. Raises LocalFault if the file or the password is unusable."""
     try:
         password = decoded(read_private_file(path, "password file")).strip()
     except NotText:

@@ -11,13 +11,13 @@ MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", 
 """Not `strftime`, whose words follow the locale."""
 STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600)
 TOP, BOTTOM, UNTIMED = 12, 124, 146
-"""Pixels from the top: of the longest time, of no time at all, and of the lane for entries without a time."""
+"""Pixels from the top of the chart: the longest duration, zero seconds, and the row for entries without a duration."""
 AFTERWARDS = ("hold", "failback")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mark:
-    """`x`: percent. `y`, `promise_y`: pixels."""
+    """One drill or incident on the trend chart. `x` is in percent; `y` and `promise_y` (the objective) are in pixels."""
 
     shape: str
     x: float
@@ -38,10 +38,10 @@ def bars_of(made: DrillReport) -> list[tuple[str, list[Bar]]]:
     """Titled bar charts of the phases. The move away gets its own chart, because a hold of minutes would dwarf its phases."""
     out = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase not in AFTERWARDS]
     later = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase in AFTERWARDS]
-    away = [("way out", 0.0, later[0][1])] if later else []
+    away = [("failover", 0.0, later[0][1])] if later else []
     return [
         (title, _bars(spans))
-        for title, spans in (("The way out", out), ("The whole drill", away + later))
+        for title, spans in (("The failover", out), ("The whole drill", away + later))
         if spans
     ]
 

@@ -47,7 +47,7 @@ _NO_NAMES = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Headline:
-    """`tone`: `lost`, `wait`, or "" while nothing is wrong."""
+    """The headline of the live page. `tone`: `lost`, `wait`, or "" while nothing is wrong."""
 
     word: str
     first: str
@@ -65,9 +65,7 @@ def headline(status: Status, conditions: Sequence[Condition]) -> Headline:
     holding = [one["name"] for one in status["applications"] if dead_in(one)]
     if dead or holding:
         first = f"Clients fail: {first}"
-        rest = (
-            f"{rest} Names{f' of {some(holding, 3)}' if holding else ''} still hold a dead address.".strip()
-        )
+        rest = f"{rest} DNS names{f' of {some(holding, 3)}' if holding else ''} still point to a dead address.".strip()
     lost = bool(dead or holding) or (worst is not None and worst.rank <= Rank.HELD)
     return Headline(
         word=word,
@@ -84,7 +82,7 @@ def dead_in(application: ApplicationRow) -> list[str]:
 
 
 def databases(status: Status) -> list[DatabaseRow]:
-    """Those with trouble come first."""
+    """Returns the database rows, those with findings first."""
     return sorted(status.get("databases", ()), key=lambda one: not one["findings"])
 
 
@@ -115,7 +113,7 @@ def foremost_run(status: Status, now: float) -> RunRow | None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterLine:
-    """`votes`: for each vantage, its vote on the data plane and on the control plane."""
+    """One cluster's row in the fleet table. `votes`: each vantage's vote on the data plane and on the control plane."""
 
     cluster: ClusterRow
     tone: str
@@ -176,12 +174,12 @@ def _tone(cluster: ClusterRow) -> str:
 def _note(cluster: ClusterRow) -> str:
     until = cluster["hold_down_until"]
     found = (
-        f"held down until {until[11:19]}" if until else "",
+        f"in hold-down until {until[11:19]}" if until else "",
         "too few vantages for a verdict" if cluster.get("reached") else "",
         "cordoned" if cluster["cordoned"] else "",
         "witness" if cluster.get("witness") else "" if reachable(cluster) else "no endpoint",
         "not confirmed" if cluster["verdict"] in NOT_SERVING and not cluster["confirmed"] else "",
-        "not read lately" if cluster["serves"] and not cluster["inventory_fresh"] else "",
+        "no recent inventory" if cluster["serves"] and not cluster["inventory_fresh"] else "",
     )
     return ", ".join(filter(None, found))
 
@@ -194,7 +192,7 @@ def _votes(cluster: ClusterRow, vantages: Sequence[str]) -> list[tuple[str, str]
 
 
 def applications(status: Status) -> list[ApplicationRow]:
-    """Those with a dead address first, then those that fail, then those that lack replicas."""
+    """Returns the application rows: first those with a dead address, then those that fail, then those that lack replicas."""
     return sorted(
         status["applications"],
         key=lambda one: (not dead_in(one), not service_texts.is_failing(one), one["ready"] >= one["wanted"]),
@@ -203,7 +201,7 @@ def applications(status: Status) -> list[ApplicationRow]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Prospect:
-    """The loss of one region. `icon`: `down`, `ask` or `up`."""
+    """The predicted result of losing one region. `icon`: `down`, `ask` or `up`."""
 
     region: str
     icon: str
@@ -221,7 +219,7 @@ def _prospect(row: Details) -> Prospect:
     region, missing = row["domains"][0].removeprefix("region/"), row["unplaced"] + row["waiting"]
     name = next(iter(row.get("names", ())), "")
     if row["survives"] is None:
-        doubt = f"{some(row['unseen'], 2)} not read lately" if row["unseen"] else name
+        doubt = f"no recent inventory of {some(row['unseen'], 2)}" if row["unseen"] else name
         return Prospect(region=region, icon="ask", sentence=f"unknown: {doubt}")
     if not missing and (waits := [one for one in row.get("databases", ()) if not one["automatic"]]):
         return Prospect(
@@ -233,16 +231,16 @@ def _prospect(row: Details) -> Prospect:
             if missing
             else "its clients could not be served"
         )
-        aside = f"short of {row['tightest']}" if row["unplaced"] and row["tightest"] else name
+        aside = f"not enough {row['tightest']}" if row["unplaced"] and row["tightest"] else name
         return Prospect(region=region, icon="down", sentence=sentence, aside=aside)
     fits = (
-        f"fits, if others give up {counted(row['shed'], 'replica')}"
+        f"would fit if other applications shed {counted(row['shed'], 'replica')}"
         if row["shed"]
         else "everything would fit"
     )
     if not row["witnessed"]:
         return Prospect(
-            region=region, icon="ask", sentence=f"{fits}, but too few vantages would see the loss"
+            region=region, icon="ask", sentence=f"{fits}, but too few vantages could detect the outage"
         )
     aside = f"{row['headroom_percent']:.0f} % {row['tightest']} left" if row["tightest"] else ""
     return Prospect(region=region, icon="up", sentence=fits, aside=aside)

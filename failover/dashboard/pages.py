@@ -39,7 +39,7 @@ PROSE_MAX = 2000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HtmlPage:
-    """`clock`, `age_s`: of its data."""
+    """A rendered page. `clock` and `age_s` are the time and the age of the data that it shows."""
 
     html: str
     status: int = 200
@@ -48,7 +48,7 @@ class HtmlPage:
 
 
 def _plain(value: Any) -> Any:
-    """Text loses its control characters, such as marks that reverse the direction of writing."""
+    """Removes control characters from text, such as marks that reverse the direction of writing."""
     return one_line(value) if type(value) is str else value
 
 
@@ -99,7 +99,7 @@ def _templates() -> Environment:
 
 
 def _render(template: str, *, depth: int = 0, **values: Any) -> str:
-    """Links are relative, so the page also works below a path of a proxy."""
+    """Renders a template. Links are relative, so the page also works under a proxy's path prefix."""
     return _templates().get_template(template).render(root="../" * depth or "./", **values)
 
 
@@ -116,7 +116,7 @@ def _live(template: str, status: Status, now: float, trouble: str, **values: Any
 def overview_page(
     status: Status, run: RunView | None, now: float, *, trouble: str = "", user: User | None = None
 ) -> HtmlPage:
-    """`trouble`: why this status is the last that could be read. `user`: who has logged in with a token."""
+    """Renders the overview. `trouble`: why no newer status could be read. `user`: the user who logged in with a token."""
     conditions = conditions_of(status, now)
     tasks = tasks_of(status, conditions, now, user)
     return _live("overview.html", status, now, trouble, conditions=conditions, tasks=tasks, run=run)
@@ -127,7 +127,7 @@ def run_page(run: RunView, status: Status, now: float) -> HtmlPage:
 
 
 def _offline(template: str, **values: Any) -> str:
-    """One file with its style inside, and no script."""
+    """Renders a template as one self-contained file, with inline styles and no script."""
     style = "".join((STATIC / name).read_text(encoding="utf-8") for name in ("style.css", "report.css"))
     digest = base64.b64encode(hashlib.sha256(style.encode()).digest()).decode()
     return _render(template, offline={"style": Markup(style), "digest": digest}, **values)  # noqa: S704
@@ -143,7 +143,7 @@ def drill_page(made: DrillReport) -> str:
 
 
 def trouble_page(trouble: str, *, depth: int = 0) -> HtmlPage:
-    """For a store from which no status was ever read."""
+    """Renders the error page for a store from which no status was ever read."""
     return HtmlPage(html=_render("trouble.html", depth=depth, stale=True, live=True, trouble=trouble))
 
 

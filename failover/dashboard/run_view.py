@@ -18,7 +18,7 @@ BAR_MIN = 0.6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bar:
-    """`state`: `done`, `runs` or `later`. `start`, `width`: percent of the run's time."""
+    """One phase in a timeline. `state`: `done`, `runs` or `later`. `start`, `width`: percent of the run's duration."""
 
     name: str
     about: str
@@ -30,7 +30,7 @@ class Bar:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunView:
-    """`head`: the sequence number and hash of its last journal entry, for an audit."""
+    """The data for one run's page. `head`: the sequence number and hash of the run's last journal entry, for an audit."""
 
     report: RunReport
     plan: Plan
@@ -86,6 +86,6 @@ class RunView:
 
 
 def run_view(run: Run, entries: Sequence[JournalEntry]) -> RunView:
-    """`entries`: the run's own, in order."""
+    """Builds a run's view. `entries`: the run's journal entries, in order."""
     head = f"{entries[-1].sequence}:{entries[-1].hash}"
     return RunView(report=report(run, entries), plan=run.plan, row=run_row(run), head=head)

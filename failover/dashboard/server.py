@@ -46,7 +46,7 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
                 headers=challenge,
             )
         if request.method not in ("GET", "HEAD"):
-            raise web.HTTPMethodNotAllowed(request.method, ("GET", "HEAD"), text="This page only reads.\n")
+            raise web.HTTPMethodNotAllowed(request.method, ("GET", "HEAD"), text="This page is read-only.\n")
         welcome(request, "viewers", VIEWERS_MAX)
         return await handler(request)
 

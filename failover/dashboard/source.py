@@ -24,7 +24,7 @@ RUNS_KEPT = 4
 
 
 class StoreSource:
-    """The store is opened for each page: it may have been restored or replaced."""
+    """Builds pages from the store. Reopens the store for each page, because it may have been restored or replaced."""
 
     def __init__(self, state: Path) -> None:
         self._state = state
@@ -49,7 +49,7 @@ class StoreSource:
         return pages.overview_page({**self._last, "controller": "unknown"}, None, now, trouble=trouble)
 
     def _foremost(self, reader: "StoreReader", status: Status, now: float) -> RunView | None:
-        """A journal that cannot be read does not hide the status. The run's own page names the reason."""
+        """Returns the view of the highlighted run. None if the journal is unreadable, so that the status is still shown."""
         row = foremost_run(status, now)
         try:
             return self._view(reader, row["id"]) if row is not None else None

@@ -47,7 +47,7 @@ async def read_objects(
 async def _read_cluster_objects(
     context: Context, releases: tuple[Release, ...], cluster: ClusterName
 ) -> ClusterObjects:
-    """Each release by itself. Objects that failover may not read are refused; after any other error they are left out."""
+    """Reads one cluster's objects, release by release. Forbidden objects are marked as refused; other errors omit the objects."""
     port, began = context.ports.clusters.get(cluster), context.now().mono
     owned, troubles = rows_with_moved(context, cluster, releases), context.observed.object_troubles
     if port is None or not context.observed.may_answer(cluster):
@@ -72,7 +72,7 @@ async def _read_cluster_objects(
             for item in release.clusters[cluster]:
                 forbidden[item.ref] = ObjectState(ref=item.ref, exists=False, refused=why)
         except (TargetError, TimeoutError) as error:
-            _note_trouble(context, key, str(error) or "no answer in time")
+            _note_trouble(context, key, str(error) or "the request timed out")
             failed, lost_s = failed + 1, lost_s + context.now().mono - asked
             if isinstance(error, TargetError) and not concerns_all(error):
                 continue
@@ -194,7 +194,7 @@ class ObjectWatch:
         return any(_brings_objects(run, cluster, read_at) for run in context.open_runs())
 
     def _lost_a_workload(self, reading: ClusterObjects) -> bool:
-        """Whether the inventory says that a workload is gone which stood there at the last reading."""
+        """Whether the inventory shows that a workload has disappeared since the objects were last read."""
         seen = self._context.observed.inventories.get(reading.cluster)
         gone = {state.ref for state in seen.workloads if not state.exists} if seen is not None else set()
         return any(state.exists and state.ref.workload in gone for state in reading.states)

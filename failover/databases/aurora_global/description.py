@@ -8,12 +8,12 @@ from failover.model.text import one_line
 
 STEADY = ("available", "backing-up", "storage-optimization")
 OUT_OF_SERVICE = ("creating", "deleting", "fail", "inaccessible", "promoting", "starting", "stop")
-"""The beginnings of each status in which a DB cluster serves nobody."""
+"""Prefixes of the statuses in which a DB cluster serves no clients."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Description:
-    """`whole`: the GlobalCluster. `own`: the DBCluster. Both as the member's own region tells them."""
+    """A member as RDS in its own region describes it. `whole`: the GlobalCluster. `own`: the DBCluster."""
 
     whole: dict[str, Any]
     own: dict[str, Any]
@@ -75,7 +75,10 @@ def look_of(found: Description, writers_version: str) -> Look:
     """The member's state, without lag estimate and replication source. `writers_version`: "" if the writer was never seen."""
     name, whole = found.own.get("DBClusterIdentifier"), found.whole.get("GlobalClusterIdentifier")
     if found.entry is None:
-        sentence = f"{name} is no member of the global cluster {whole}: correct the policy, or add it there"
+        sentence = (
+            f"{name} is not a member of the global cluster {whole}: correct the "
+            "policy, or add the DB cluster to the global cluster"
+        )
         return Look(obstacle=sentence, detail=sentence, history=found.arn, detached=found.takes_writes)
     status, instances = str(found.own.get("Status", "")), len(found.own.get("DBClusterMembers", ()))
     writes, will_write = found.arn == found.writer_arn, found.arn == found.next_writer_arn
@@ -93,9 +96,7 @@ def look_of(found: Description, writers_version: str) -> Look:
     if not instances:
         obstacle = f"{name} has no DB instance: add one"
     elif not writes and wanted and found.engine_version != wanted:
-        obstacle = (
-            f"{name} has version {found.engine_version}, and the writer {wanted}: bring both to one version"
-        )
+        obstacle = f"{name} has engine version {found.engine_version}, but the writer has {wanted}: bring both to the same version"
     return Look(
         configured=MemberRole.WRITER if will_write or may_go_on else MemberRole.COPY,
         role=MemberRole.UNKNOWN if detail else role,

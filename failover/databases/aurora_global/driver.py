@@ -57,7 +57,7 @@ class Paced(Generic[Answer]):
 
 @dataclass(slots=True, kw_only=True)
 class WatchedMember:
-    """One member. `wrote_at`: when it last answered as the writer; its lags from before that are void."""
+    """One member's cached responses. `wrote_at`: when it last answered as the writer; earlier lag values are ignored."""
 
     description: Paced[Description]
     points: Paced[list[Point]]
@@ -67,7 +67,7 @@ class WatchedMember:
 
 
 class AuroraDriver:
-    """Each member is asked in its own region: another region would go on naming a dead one as the writer."""
+    """Queries each member in its own region, because another region would keep reporting a dead member as the writer."""
 
     def __init__(self, database: Database, clusters: Mapping[ClusterName, object], clock: Clock) -> None:
         self._database, self._clock = database, clock
@@ -124,7 +124,9 @@ class AuroraDriver:
         own = await region.call("rds", "DescribeDBClusters", DBClusterIdentifier=member.name)
         whole = await region.call("rds", "DescribeGlobalClusters", GlobalClusterIdentifier=name)
         if not own.get("DBClusters") or not whole.get("GlobalClusters"):
-            raise Unavailable(f"{member.region}: RDS describes no {member.name} of {name}")
+            raise Unavailable(
+                f"{member.region}: RDS returned no description of the DB cluster {member.name} or of its global cluster {name}"
+            )
         found = Description(whole=whole["GlobalClusters"][0], own=own["DBClusters"][0])
         self._versions[member.cluster] = found.engine_version
         return found
@@ -134,7 +136,7 @@ class AuroraDriver:
         return await read_points(region, member.name.lower(), self._clock.now().wall, version)
 
     def _named(self, arn: str) -> ClusterName | None:
-        """An ARN reads arn:PARTITION:rds:REGION:ACCOUNT:cluster:NAME."""
+        """Returns the policy's member for an ARN of the form arn:PARTITION:rds:REGION:ACCOUNT:cluster:NAME."""
         place = arn.lower().split(":")[3::3]
         members = self._database.members
         return next((one.cluster for one in members if [one.region, one.name.lower()] == place), None)
@@ -154,7 +156,7 @@ class AuroraDriver:
     async def _move(self, permit: Permit, change: DatabaseChange, found: Description) -> None:
         def check_permit() -> None:
             if not permit.still_good(self._clock.now().mono):
-                sentence = "the permit expired before the request was sent; nothing was changed"
+                sentence = "the leader's permit expired before the request was sent; nothing was changed"
                 raise Conflict(f"{change.cluster}: {sentence}", target=change.cluster)
 
         if found.next_writer_arn != change.version:
@@ -163,9 +165,7 @@ class AuroraDriver:
             )
         asked = change.cluster if change.way.lossy else self._named(found.writer_arn)
         if asked is None:
-            sentence = (
-                f"the writer of {change.database} is no member in the policy: add {found.writer_arn} there"
-            )
+            sentence = f"the writer of {change.database} is not listed in the policy: add {found.writer_arn} as a member of the database"
             raise Rejected(sentence, target=change.cluster)
         await self._regions[self._database.member(asked).region].call(
             "rds",
@@ -177,10 +177,15 @@ class AuroraDriver:
         )
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
-        raise Rejected("Aurora has no fence apart from its failover", target=change.cluster)
+        raise Rejected(
+            "Aurora cannot fence a DB cluster except as part of its own failover", target=change.cluster
+        )
 
     async def demote(self, permit: Permit, change: DatabaseChange) -> None:
-        raise Rejected("Aurora makes a cluster a copy by itself, in a switchover or after a failover")
+        raise Rejected(
+            "cannot demote an Aurora DB cluster directly: Aurora turns it into a standby "
+            "database during a switchover or after a failover"
+        )
 
     async def check(self) -> tuple[RightProblem, ...]:
         """Finds setup problems. RDS has no dry run, so the switchover and failover permissions are not tested."""
@@ -204,16 +209,18 @@ class AuroraDriver:
             except TargetError as error:
                 return [
                     RightProblem(
-                        target=member.cluster, sentence=f"its patch level is unknown: {error}", warning=True
+                        target=member.cluster,
+                        sentence=f"the DB cluster's patch level is unknown: {error}",
+                        warning=True,
                     )
                 ]
             pending[member.cluster] = pending_patches(answer)
         common = frozenset.intersection(*pending.values())
-        then = "AWS may refuse a switchover or a failover between patch levels: apply it"
+        then = "AWS may refuse a switchover or a failover between different patch levels: apply the patch"
         return [
             RightProblem(
                 target=name,
-                sentence=f"it lacks a patch that is not pending at every member ({min(own - common)}). {then}",
+                sentence=f"the DB cluster has a pending patch that is not pending at every other member ({min(own - common)}). {then}",
                 warning=True,
             )
             for name, own in pending.items()
@@ -228,8 +235,9 @@ class AuroraDriver:
         if points or found.entry is None or found.arn == found.writer_arn:
             return None
         sentence = (
-            f"CloudWatch in {member.region} has no lag of {member.name} from the last hour: until it has, no planned move "
-            "goes there, and the time of a loss is unknown"
+            f"CloudWatch in {member.region} has no replication lag data for {member.name} from "
+            "the last hour: without that data, a planned switchover to this member is refused, "
+            "and its recovery point after an outage is unknown"
         )
         return RightProblem(target=member.cluster, sentence=sentence, warning=True)
 

@@ -27,7 +27,7 @@ class Estimate:
 
 
 def metrics_of(engine_version: str) -> tuple[str, ...]:
-    """`engine_version`: such as `8.0.mysql_aurora.3.03.1` or `16.4`."""
+    """Returns the lag metrics that are reliable in an engine version such as `8.0.mysql_aurora.3.03.1` or `16.4`."""
     found = re.search(r"mysql_aurora\.([0-9]{1,4})\.([0-9]{1,4})", engine_version)
     version = (int(found[1]), int(found[2])) if found else None
     is_old = version is not None and (version < (2, 12) or (3, 0) <= version < (3, 4))
@@ -35,7 +35,7 @@ def metrics_of(engine_version: str) -> tuple[str, ...]:
 
 
 async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_version: str) -> list[Point]:
-    """Oldest first. Raises TargetError."""
+    """Reads the last hour's lag values from CloudWatch, oldest first. Raises TargetError."""
     for metric in metrics_of(engine_version):
         answer = await region.call(
             "cloudwatch",

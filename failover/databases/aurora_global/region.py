@@ -33,7 +33,7 @@ BUSY = ("InvalidGlobalClusterStateFault", "InvalidDBClusterStateFault")
 
 
 class RdsRegion:
-    """Each request is tried once. A role's credentials come from STS in the same region, which is alive if RDS is."""
+    """Calls AWS in one region, without retries. A role's credentials come from STS in the same region, which is up if RDS is."""
 
     def __init__(self, database: Database, name: str) -> None:
         self._database, self.name = database, name
@@ -90,7 +90,7 @@ class RdsRegion:
 
 
 def _translate(error: Exception, region: str, action: str, *, sent: bool) -> TargetError:
-    """The SDK's words about credentials are left out: they may quote the output of a credential process."""
+    """Translates an SDK error. Omits the SDK's text about credentials, which may quote the output of a credential process."""
     name, response = type(error).__name__, getattr(error, "response", None)
     if isinstance(error, StsFailed):
         return error.kind(f"{region}: {error}", target=region)
@@ -100,7 +100,10 @@ def _translate(error: Exception, region: str, action: str, *, sent: bool) -> Tar
         said = NO_CREDENTIALS.get(name, "check the web identity token file or `credential_process`")
         return LocalFault(f"{region}: no usable AWS credentials: {said}", target=region)
     if name in ("ParamValidationError", "InvalidRegionError"):
-        return LocalFault(f"{region}: the SDK refuses {action}; check `region` and `name`", target=region)
+        return LocalFault(
+            f"{region}: the AWS SDK rejects the parameters of {action}; check `region` and `name`",
+            target=region,
+        )
     if name == "ProxyConnectionError" or "CERTIFICATE_VERIFY_FAILED" in str(error):
         said = "check this machine's proxy and trusted certificates"
         return LocalFault(f"{region}: AWS cannot be reached ({name}); {said}", target=region)
@@ -117,7 +120,7 @@ def _answered(response: dict[str, Any], region: str, action: str, *, sent: bool)
     if code in THROTTLED:
         return Throttled(f"{head}: the account makes too many requests", target=region)
     if code.startswith("AccessDenied"):
-        return LocalFault(f"{head}: grant that right to failover's credentials", target=region)
+        return LocalFault(f"{head}: grant that permission to failover's credentials", target=region)
     if remedy := OURS.get(code) or MISSING.get(code):
         return LocalFault(f"{head}: {remedy}", target=region)
     if not 400 <= status < 500 or not code:

@@ -32,25 +32,29 @@ REMEDIES = {
     ),
     Tool.FLUX_HELM: (
         "Flux",
-        "let the chart keep the present `spec.replica` by `lookup`, and name /spec/replica in `driftDetection.ignore` of its HelmRelease",
+        "make the chart keep the current `spec.replica` with Helm's `lookup` function, and list "
+        "/spec/replica in `driftDetection.ignore` of its HelmRelease",
     ),
-    Tool.HELM: ("Helm", "let the chart keep the present `spec.replica`, by `lookup`"),
+    Tool.HELM: ("Helm", "make the chart keep the current `spec.replica` with Helm's `lookup` function"),
 }
 
 
 async def problems_of(
     cluster: KubeCluster, member: DatabaseMember, settings: CnpgSettings, others: Sequence[str]
 ) -> AsyncIterator[RightProblem]:
-    """`others`: how the other members call themselves. Raises TargetError."""
+    """Yields one member's setup problems. `others`: the `replica.self` names of the other members. Raises TargetError."""
     api, name, pods = cluster.direct, cluster.name, settings.status.instance_names
     sentences = list(settings.obstacles(others))
     if settings.own_name in others:
-        sentences.append(f"two members call themselves {settings.own_name}: give each its own `replica.self`")
+        sentences.append(
+            f"two database members use the name {settings.own_name}: give each its own `replica.self`"
+        )
     missing = await api.missing(member_rights(Driver.CLOUDNATIVE_PG, member, pods))
     numbers = (pod.rpartition("-")[2] for pod in pods)
     if missing and any(one.isdecimal() and int(one) > PODS_NAMED for one in numbers):
         sentences.append(
-            f"`failover rbac` names the pods of {member.name} up to number {PODS_NAMED}: grant the others by a role of your own"
+            f"`failover rbac` covers the pods of {member.name} only up to number {PODS_NAMED}: "
+            "grant access to the other pods with a Role of your own"
         )
     for problem in (*missing, *(RightProblem(target=name, sentence=one) for one in sentences)):
         yield problem
@@ -61,7 +65,7 @@ async def problems_of(
 
 
 async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> RightProblem | None:
-    """Every change passes the operator's webhook, also a fence."""
+    """Checks with dry runs that the operator's webhook accepts a patch, and that the fence rejects a former leader's."""
     name, path = cluster.name, path_of(member)
     try:
         await cluster.direct.try_patch(path, {})
@@ -77,8 +81,8 @@ async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> RightProble
     except FenceUnreadable:
         return None
     sentence = (
-        f"lets a controller that no longer leads change the role of {member.name}: join it again, or apply "
-        f"`failover rbac --fence --cluster {name}` there"
+        f"would allow a former leader to change the role of {member.name}: join the cluster again, or "
+        f"apply the output of `failover rbac --fence --cluster {name}` there"
     )
     return RightProblem(target=name, sentence=sentence)
 
@@ -89,14 +93,18 @@ def _warnings(item: Mapping[str, Any]) -> Iterator[str]:
     if found is not None and (metadata.get("annotations") or {}).get(ROLE_IGNORED) != "true":
         (tool, remedy), source = REMEDIES[found[0]], f" ({found[1]})" if found[1] else ""
         yield (
-            f"{tool}{source} would put the role of the Cluster {name} back after a move, which makes two writers or none: "
-            f'{remedy}; the annotation `{ROLE_IGNORED}: "true"` on the Cluster then ends this warning'
+            f"{tool}{source} would revert the role of the Cluster {name} after a switchover or "
+            f"failover, leaving two writers or none: {remedy}; then set the annotation "
+            f'`{ROLE_IGNORED}: "true"` on the Cluster to silence this warning'
         )
     if (wait_s := spec.get("smartShutdownTimeout", SHUTDOWN_DEFAULT_S)) > SHUTDOWN_MAX_S:
         yield (
-            f"PostgreSQL restarts after a promotion of {name}, and one open connection makes it refuse new ones for {wait_s} s: "
-            "give its Cluster a `smartShutdownTimeout` of a few seconds"
+            f"PostgreSQL restarts after a promotion of {name}, and a single open connection then makes it refuse new "
+            f"connections for {wait_s} s: give the Cluster a `smartShutdownTimeout` of a few seconds"
         )
     parameters = (spec.get("postgresql") or {}).get("parameters") or {}
     if str(parameters.get("synchronous_commit")).lower() in ("off", "false", "no", "0"):
-        yield f"{name} has synchronous_commit off: it acknowledges writes before its log has them, so `safe until` may be too late"
+        yield (
+            f"{name} has synchronous_commit off: writes are acknowledged before they are flushed to the "
+            "WAL, so the recovery point (`safe until`) may understate the data loss"
+        )

@@ -42,14 +42,14 @@ RESTARTING = frozenset(
 RESTART_PUT_OFF = frozenset(("Waiting for user action", "Cluster upgrade delayed"))
 """Phases of a Cluster."""
 PATCHES_MAX = 4
-"""How often one change is sent while only the Cluster's status moves."""
+"""The maximum attempts at one patch, when conflicts come only from updates of the Cluster's status."""
 _PASSWORD = re.compile(r"(?i)(password|://[^\s/@]*:(?=[^\s/]*@)).*", re.DOTALL)
 
 Patch = dict[str, Any]
 
 
 class CloudNativePGDriver:
-    """`_own_names`: how each member calls itself, as last read."""
+    """Polls members and changes their roles. `_own_names`: each member's name in `externalClusters`, as last read."""
 
     def __init__(self, database: Database, clusters: Mapping[ClusterName, KubeCluster], clock: Clock) -> None:
         self._database, self._clusters, self._clock = database, clusters, clock
@@ -109,7 +109,8 @@ class CloudNativePGDriver:
             settings = DECODER.decode(await self._cluster(cluster).direct.read(path_of(member)))
         except NoSuchPath:
             raise NotFound(
-                f"{cluster} does not know CloudNativePG: install its operator", target=cluster
+                f"{cluster} does not have the CloudNativePG API: install the CloudNativePG operator",
+                target=cluster,
             ) from None
         except NotFound:
             raise NotFound(
@@ -128,7 +129,7 @@ class CloudNativePGDriver:
         primary says nothing about the other instances.
         """
         if not (pod := settings.status.current_primary):
-            return Instance(detail="it has no instance yet")
+            return Instance(detail="the Cluster has no primary instance yet")
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
         instance = await ask_instance(api, namespace, pod, self._left_s(until))
         return (
@@ -165,7 +166,10 @@ class CloudNativePGDriver:
         return found[0] if len(found) == 1 else None
 
     def _unsteady(self, cluster: ClusterName, settings: CnpgSettings, instance: Instance) -> str:
-        """A promotion changes `archive_mode`. PostgreSQL asks for a restart after its first checkpoint as a writer."""
+        """Describes the change that the member is going through; "" if there is none.
+
+        A promotion changes `archive_mode`, so PostgreSQL asks for a restart after its first checkpoint as a writer.
+        """
         now, phase = self._clock.now().mono, settings.status.phase
         due = (instance.awaits_restart or phase in RESTARTING) and phase not in RESTART_PUT_OFF
         if not due:
@@ -173,9 +177,9 @@ class CloudNativePGDriver:
         if settings.change_under_way:
             return settings.change_under_way
         if instance.just_promoted or instance.role not in (MemberRole.UNKNOWN, settings.configured):
-            return "it is changing its role"
+            return "the database member is changing its role"
         waits = due and now - self._restart_due_since.setdefault(cluster, now) < RESTART_DUE_S
-        return "its operator is restarting it" if waits else ""
+        return "the CloudNativePG operator is restarting PostgreSQL" if waits else ""
 
     # -- changing ------------------------------------------------------------------------------------------------------
 
@@ -185,7 +189,7 @@ class CloudNativePGDriver:
 
     async def demote(self, permit: Permit, change: DatabaseChange) -> None:
         if change.action is DatabaseAction.DISCARD or change.other is None:
-            sentence = f"{change.cluster}: CloudNativePG rewinds no member: clone it anew from the writer"
+            sentence = f"{change.cluster}: CloudNativePG cannot rewind a database member: clone the member again from the writer"
             raise Rejected(sentence, target=change.cluster)
         source = self._own_names.get(change.other) or (await self._read(change.other)).own_name
         # The webhook refuses a token on a copy.
@@ -195,16 +199,12 @@ class CloudNativePGDriver:
 
     async def promote(self, permit: Permit, change: DatabaseChange) -> None:
         if change.way is Way.PLANNED and not change.token:
-            sentence = (
-                f"{change.cluster}: a planned promotion needs the former writer's token; nothing was changed"
-            )
+            sentence = f"{change.cluster}: a planned promotion needs the former writer's demotion token; nothing was changed"
             raise Rejected(sentence, target=change.cluster)
 
         def patch(settings: CnpgSettings) -> Patch:
             if settings.is_being_demoted:
-                sentence = (
-                    f"{change.cluster}: its operator allows no new role until it has completed the demotion"
-                )
+                sentence = f"{change.cluster}: the CloudNativePG operator allows no role change until it has completed the demotion"
                 raise Unavailable(sentence, target=change.cluster)
             lifted = {FENCED_BY_US: None} | ({FENCED_INSTANCES: None} if settings.is_fenced else {})
             replica = {"primary": settings.own_name, "promotionToken": change.token or None}
@@ -223,7 +223,9 @@ class CloudNativePGDriver:
         for left in reversed(range(PATCHES_MAX)):
             settings = await self._read(cluster)
             if settings.version != change.version:
-                raise Conflict(f"{cluster}: its Cluster has changed since it was read", target=cluster)
+                raise Conflict(
+                    f"{cluster}: the CloudNativePG Cluster has changed since it was read", target=cluster
+                )
             body = patch(settings)
             metadata = {**body["metadata"], "resourceVersion": settings.metadata.resource_version}
             try:
@@ -258,7 +260,7 @@ class CloudNativePGDriver:
 
 
 def _without_password(sentence: str) -> str:
-    """A webhook may quote connection parameters. No rule tells where a password ends, so all after its beginning goes."""
+    """Hides everything from the start of a password, whose end cannot be told. A webhook may quote connection parameters."""
     return _PASSWORD.sub(r"\1 (the rest is hidden)", sentence)
 
 
