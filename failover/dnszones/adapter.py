@@ -84,11 +84,14 @@ class ZoneAdapter(DNSZone, ABC):
         Raises Rejected for any other name (I14), Conflict if the zone has another fence, and the errors of `change`.
         """
         if permit.target != self.name:
-            raise Rejected(f"{self.where}: the permit is for {permit.target}", target=self.name)
+            raise Rejected(
+                f"{self.where}: cannot delete the selftest's records: the permit is for {permit.target}, not for this zone",
+                target=self.name,
+            )
         for name, kind in keys:
             if kind not in ("A", "TXT") or not is_scratch(name, self.entry.apex):
                 raise Rejected(
-                    f"{self.where}: {name} {kind} is no scratch record, and is never deleted",
+                    f"{self.where}: refusing to delete {name} {kind}, which is not a scratch record of a selftest",
                     target=self.name,
                 )
         return await self._remove(permit, keys, fence)
@@ -120,8 +123,8 @@ class ZoneAdapter(DNSZone, ABC):
         """Call this right before a change is sent (I22). Raises Unavailable once the permit has expired."""
         if not permit.still_good(self._mono()):
             raise Unavailable(
-                f"{self.where}: the permit for {permit.intent} has expired because the lease ends or has ended; "
-                "nothing was sent",
+                f"{self.where}: the permit for {permit.intent} has expired, because the leader's "
+                "lease has ended or is about to end; nothing was sent",
                 target=self.name,
             )
 

@@ -24,13 +24,19 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
     """Raise Rejected or FencedOff for a change that breaks one of the rules below."""
     where = f"zone {zone.name}, application {change.application}"
     if not (permit.target == zone.name == change.zone):
-        raise Rejected(f"{where}: the permit is for {permit.target}, the change for zone {change.zone}")
+        raise Rejected(
+            f"{where}: change rejected: the permit is for {permit.target}, and the change is "
+            f"for zone {change.zone}, but both must be for this zone"
+        )
     if permit.epoch != change.fence_after.epoch:
         raise Rejected(
-            f"{where}: the permit has epoch {permit.epoch}, and the fence epoch {change.fence_after.epoch}"
+            f"{where}: change rejected: the permit has epoch {permit.epoch}, but the new "
+            f"fence record has epoch {change.fence_after.epoch}"
         )
     if change.fence_after.application != change.application:
-        raise Rejected(f"{where}: the fence belongs to {change.fence_after.application}")
+        raise Rejected(
+            f"{where}: change rejected: the fence belongs to {change.fence_after.application}, a different application"
+        )
     if not change.changes:
         raise Rejected(f"{where}: the change holds no record set")
     before = change.fence_before
@@ -41,7 +47,8 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
         item.before is not None and not item.before.steered for item in change.changes
     ):
         raise Rejected(
-            f"{where}: its names exist and were not written by failover; `failover dns adopt {zone.name}` adopts them",
+            f"{where}: the DNS records already exist and were not written by failover; run "
+            f"`failover dns adopt {zone.name}` to let failover manage them",
             target=zone.name,
         )
     seen: dict[dns.name.Name, set[RecordType]] = {}
@@ -77,7 +84,8 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
         is_cname and (name == apex or len(after.values) != 1)
     ):
         raise Rejected(
-            f"{what}: a CNAME has one value, no other type beside it, and is never at the apex",
+            f"{what}: a CNAME must have exactly one value, cannot share its name with "
+            "another record type, and cannot be at the apex",
             target=zone.name,
         )
 

@@ -41,9 +41,10 @@ DECODER = msgspec.json.Decoder(PgStatus)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Instance:
-    """`role`: `stopped` if its manager finds no server, or its pod is gone. `refuses`: nothing listens in its pod.
+    """The observed state of one PostgreSQL instance.
 
-    `is_down`: its own pod says that PostgreSQL does not serve.
+    `role`: `stopped` if the instance manager finds no server, or the pod is gone. `refuses`: nothing listens in the pod.
+    `is_down`: the pod reports that PostgreSQL does not serve.
     """
 
     role: MemberRole = MemberRole.UNKNOWN
@@ -60,7 +61,7 @@ class Instance:
 
 
 async def ask_instance(api: DirectRequests, namespace: str, pod: str, within_s: float) -> Instance:
-    """Raises LocalFault."""
+    """Reads one instance's status through the API server's pod proxy. Raises LocalFault."""
     path = proxy_path(namespace, proxy_name("https", quote(pod, safe=""), STATUS_PORT), "/pg/status")
     try:
         answer = await api.ask_pod(path, timeout_s=within_s)
@@ -82,7 +83,7 @@ def _without_status(pod: str, answer: ApiResponse) -> Instance:
     if answer.status == 500:
         return Instance(detail=f"PostgreSQL in its instance {pod} does not answer", is_down=True)
     return Instance(
-        detail=f"the API server does not reach its instance {pod} at port {STATUS_PORT} ({answer.status})"
+        detail=f"the API server cannot reach the database instance {pod} at port {STATUS_PORT} ({answer.status})"
     )
 
 

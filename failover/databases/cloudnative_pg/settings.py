@@ -15,12 +15,12 @@ from failover.model.replication import Handover, MemberRole
 
 ALL_INSTANCES = '["*"]'
 HIBERNATION = "cnpg.io/hibernation"
-HIBERNATED = f"its Cluster is hibernated: the annotation `{HIBERNATION}=off` wakes it, and loses nothing"
+HIBERNATED = f"the CloudNativePG Cluster is hibernated: set the annotation `{HIBERNATION}=off` to resume it without data loss"
 UNRECOVERABLE = "Cluster is unrecoverable and needs manual intervention"
 
 
 class CnpgShape(msgspec.Struct, rename="camel"):
-    """Only these fields are decoded. No password is among them."""
+    """The base class of decoded CloudNativePG objects. Only declared fields are decoded, and none is a password."""
 
 
 class CnpgMetadata(CnpgShape):
@@ -138,8 +138,8 @@ class CnpgSettings(CnpgShape):
         if has >= needed:
             return ""
         return (
-            f"postgresql.synchronous needs {needed} ready instances beside the primary, and it has {has}. "
-            "Bring them up, or set `dataDurability: preferred`"
+            f"postgresql.synchronous needs {needed} ready instances besides the primary, but the Cluster has "
+            f"{has}. Start the missing instances, or set `dataDurability: preferred`"
         )
 
     @property
@@ -152,7 +152,7 @@ class CnpgSettings(CnpgShape):
 
     @property
     def is_hibernated(self) -> bool:
-        """Its operator removes all its pods, and keeps the volumes."""
+        """Whether the Cluster is hibernated: the operator removes all its pods and keeps the volumes."""
         return self.metadata.annotations.get(HIBERNATION) == "on"
 
     @property
@@ -192,11 +192,14 @@ class CnpgSettings(CnpgShape):
         status = self.status
         if self.is_being_demoted:
             fails = CnpgCondition(type="ContinuousArchiving", status="False") in status.conditions
-            return "its operator is making a copy of it" + ", and its WAL archiving fails" * fails
+            return (
+                "the CloudNativePG operator is demoting the member to a standby database"
+                + ", and its WAL archiving fails" * fails
+            )
         if status.current_primary != status.target_primary:
-            return "its instances are changing their primary"
+            return "the Cluster is switching to another primary instance"
         if self.replica.get("promotionToken", "") not in ("", status.last_promotion_token):
-            return "its operator is promoting it"
+            return "the CloudNativePG operator is promoting the member"
         return ""
 
     def obstacles(self, others: Iterable[str]) -> Iterator[str]:
@@ -204,14 +207,20 @@ class CnpgSettings(CnpgShape):
         if self.is_hibernated:
             yield HIBERNATED
         if self.replica.get("enabled") is not None:
-            yield "its Cluster has replica.enabled, which allows no demotion with a token: replace that by replica.primary"
+            yield (
+                "the CloudNativePG Cluster has replica.enabled, which prevents a demotion "
+                "with a token: replace that field with replica.primary"
+            )
         if self.replica.get("minApplyDelay"):
-            yield "its Cluster has replica.minApplyDelay, which excludes a promotion with a token: remove that"
+            yield "the CloudNativePG Cluster has replica.minApplyDelay, which prevents a promotion with a token: remove that field"
         entries = {one.name for one in self.spec.external_clusters}
         if missing := [name for name in (self.own_name, *others) if name not in entries]:
-            yield f"externalClusters of its Cluster has no entry {missing[0]}: give it one for each member, also for itself"
+            yield (
+                f"externalClusters of the CloudNativePG Cluster has no entry {missing[0]}: add "
+                "an entry for each database member, including this one"
+            )
         if self.status.phase == UNRECOVERABLE:
-            yield "its operator calls it unrecoverable: `status.phaseReason` of its Cluster says why"
+            yield "the CloudNativePG operator reports the Cluster as unrecoverable: see the Cluster's `status.phaseReason`"
 
 
 def position_of(text: str) -> int | None:

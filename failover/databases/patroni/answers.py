@@ -23,7 +23,7 @@ MAKE_A_COPY = ("host", "port", "restore_command")
 KEPT_RESTORE = "failover_restore_command"
 """Holds the `restore_command` while the member writes."""
 REWIND_KEYS = ("use_pg_rewind", "remove_data_directory_on_diverged_timelines")
-PAUSED = "Patroni is paused, and would change no role: run `patronictl resume`"
+PAUSED = "Patroni is paused, and would not carry out a role change: run `patronictl resume`"
 
 
 class Log(msgspec.Struct, frozen=True):
@@ -73,11 +73,11 @@ class PatroniStatus(msgspec.Struct, frozen=True):
 
 
 def status_of(name: str, answer: Mapping[str, Any]) -> PatroniStatus:
-    """Raises Unavailable."""
+    """Parses a response to `GET /patroni`. Raises Unavailable."""
     try:
         return msgspec.convert(answer, PatroniStatus)
     except msgspec.ValidationError:
-        raise Unavailable(f"{name} does not answer GET /patroni as Patroni does") from None
+        raise Unavailable(f"{name} did not return a valid Patroni response to GET /patroni") from None
 
 
 def leader_of(statuses: Mapping[str, PatroniStatus]) -> str | None:
@@ -100,9 +100,10 @@ def look_of(
     *,
     must_replay: Sequence[str],
 ) -> Look:
-    """`statuses`: of the instances that answer, at least one. `config`: None if it could not be read.
+    """Combines the statuses of the instances that answered (at least one) into the member's state.
 
-    `must_replay`: the instances that may have written last. The member hands over only once they run as standbys.
+    `config`: None if it could not be read. `must_replay`: the instances that may have written last. The member hands over only
+    once they run as standbys.
     """
     name, standby = leader_of(statuses), standby_settings(config or {})
     leader = statuses[name] if name is not None else None
@@ -114,7 +115,9 @@ def look_of(
         source=source_of(database, cluster, standby),
         unsteady=_unsteady(statuses, leader, told),
         obstacle=_obstacle(statuses, config or {}),
-        detail="" if config is not None else "Patroni cannot read its configuration from its store",
+        detail=""
+        if config is not None
+        else "Patroni cannot read its configuration from its configuration store (DCS)",
         version=version_of(config or {}),
         from_archive=_is_fed_by_archive(standby, leader),
         archive_timeout_s=archive_timeout_s(
@@ -128,7 +131,7 @@ def look_of(
     )
     if leader is None:
         states = ", ".join(f"{name} is {_word(one.state)}" for name, one in statuses.items())
-        return replace(look, detail=f"no instance runs as its leader: {states}")
+        return replace(look, detail=f"no instance runs as the Patroni leader: {states}")
     if leader.writes:
         history = f"{leader.patroni.name}/{leader.timeline}"
         return replace(look, role=MemberRole.WRITER, history=history, position=leader.xlog.location)
@@ -178,8 +181,8 @@ def _commit_obstacle(config: Mapping[str, Any], leader: PatroniStatus | None) ->
     ):
         return ""
     return (
-        "synchronous_mode_strict is on, and no other instance streams from its leader. Start a second instance, "
-        "or run `patronictl edit-config -s synchronous_mode_strict=false` there"
+        "synchronous_mode_strict is on, and no other instance streams from the Patroni leader. Start a second "
+        "instance, or run `patronictl edit-config -s synchronous_mode_strict=false` there"
     )
 
 
@@ -189,13 +192,13 @@ def _word(state: str) -> str:
 
 def _unsteady(statuses: Mapping[str, PatroniStatus], leader: PatroniStatus | None, told: MemberRole) -> str:
     if leader is None or leader.cluster_unlocked or sum(one.leads for one in statuses.values()) > 1:
-        return "its instances have not agreed on a leader"
+        return "the Patroni instances have not agreed on a leader"
     primary = leader.writes or any(one.role == "primary" for one in statuses.values())
     if told is MemberRole.COPY and primary:
-        return "it is being demoted"
+        return "the database member is being demoted"
     if told is MemberRole.WRITER and not leader.writes:
-        return "it is being promoted"
-    return "" if leader.state == "running" else f"its leader is {_word(leader.state)}"
+        return "the database member is being promoted"
+    return "" if leader.state == "running" else f"the Patroni leader is {_word(leader.state)}"
 
 
 def _obstacle(statuses: Mapping[str, PatroniStatus], config: Mapping[str, Any]) -> str:

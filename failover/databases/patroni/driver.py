@@ -60,13 +60,14 @@ class MemberAnswers:
     def error(self) -> TargetError:
         """The error to report. A LocalFault has priority, because that instance may still accept writes."""
         ours = (one for one in self.errors if isinstance(one, LocalFault))
-        return next(ours, self.errors[0] if self.errors else Unavailable("it has no pod"))
+        return next(ours, self.errors[0] if self.errors else Unavailable("the database member has no pod"))
 
 
 class PatroniDriver:
-    """`_wrote_last`: the instance of each member that was last seen to write.
+    """Polls Patroni clusters and changes their roles.
 
-    `_streamed`: members that were seen to stream. For them an archive is only a fallback.
+    `_wrote_last`: the instance of each member that was last seen to write. `_streamed`: members that were seen to stream. For
+    them an archive is only a fallback.
     """
 
     def __init__(self, database: Database, clusters: Mapping[ClusterName, KubeCluster], clock: Clock) -> None:
@@ -89,7 +90,7 @@ class PatroniDriver:
             look = replace(look, from_archive=look.from_archive and cluster not in self._streamed)
             replay = [name for name, one in read.statuses.items() if one.replays]
             if look.role is MemberRole.UNKNOWN and len(replay) == len(names + lacking):
-                detail = "every instance is read-only, and none leads: see to Patroni's own store"
+                detail = "every instance is read-only, and none is the Patroni leader: check Patroni's configuration store (DCS)"
                 look = replace(look, read_only=True, detail=detail)
             if look.role is MemberRole.WRITER:
                 self._wrote_last[cluster] = answers.leader_of(read.statuses) or ""
@@ -112,12 +113,14 @@ class PatroniDriver:
             configured=MemberRole.STOPPED,
             unsteady=""
             if look.role is MemberRole.STOPPED
-            else "its StatefulSet has 0 replicas, and an instance is left",
+            else "its StatefulSet has 0 replicas, but not all instances are known to have stopped",
             obstacle="" if pods.replicas_before_fence else NOT_OURS,
         )
 
     async def _read(self, member: DatabaseMember, patience: float = 1.0) -> MemberAnswers:
-        """With `urls`, the instances and the API server are asked side by side, and either may be dead."""
+        """Reads a member's pods, statuses and configuration. With `urls`, queries the instances and the API server in parallel,
+        because either may be down.
+        """
         read, began = MemberAnswers(), asyncio.get_running_loop().time()
         first, whole = began + STATUSES_S * patience, began + WHOLE_S * patience
 
@@ -145,7 +148,8 @@ class PatroniDriver:
     async def _stateful_set(self, member: DatabaseMember) -> StatefulSet:
         if (cluster := self._clusters.get(member.cluster)) is None:
             raise LocalFault(
-                f"cluster {member.cluster} is not open: check its kubeconfig", target=member.cluster
+                f"there is no connection to cluster {member.cluster}: check its kubeconfig",
+                target=member.cluster,
             )
         return await read_stateful_set(cluster, member)
 
@@ -154,7 +158,8 @@ class PatroniDriver:
         member = self._database.member(change.cluster)
         if not member.stateful_set:
             raise Rejected(
-                f"the member at {member.cluster} names no statefulSet to stop", target=member.cluster
+                f"cannot fence the database member at {member.cluster}: the policy names no statefulSet to stop",
+                target=member.cluster,
             )
         await (await self._stateful_set(member)).fence(permit, change.cluster_uid)
 
@@ -197,8 +202,9 @@ class PatroniDriver:
         standby = answers.standby_settings(read.config or {})
         if standby.get("host") and answers.source_of(self._database, member.cluster, standby) is None:
             sentence = (
-                f"it follows {standby['host']}:{standby.get('port') or 5432}, which is the `host` and `port` of no other "
-                "member: check those, and whose `urls` these are"
+                f"this member replicates from {standby['host']}:{standby.get('port') or 5432}, "
+                "which does not match the `host` and `port` of any other member: check those "
+                "fields, and that `urls` points to the right member"
             )
             # A host that no member has may be another name of the writer.
             other_name = not answers.at_host_of_source(self._database, standby)
@@ -208,10 +214,16 @@ class PatroniDriver:
         if pods.erased_by_fence:
             yield RightProblem(target=member.cluster, sentence=pods.erased_by_fence)
         if pods.operator:
-            sentence = f"{pods.operator} owns {member.stateful_set}, and would put its role and its pods back: use the driver manual"
+            sentence = (
+                f"{pods.operator} owns {member.stateful_set}, and would revert role changes "
+                "and restart fenced pods: use the `manual` driver"
+            )
             yield RightProblem(target=member.cluster, sentence=sentence)
         elif pods.delivered_by:
-            sentence = f"{pods.delivered_by} would lift the fence of {member.stateful_set}: make it leave spec.replicas alone"
+            sentence = (
+                f"{pods.delivered_by} would scale {member.stateful_set} back up after "
+                "fencing: configure that tool to ignore spec.replicas"
+            )
             yield RightProblem(target=member.cluster, sentence=sentence, warning=True)
 
     async def close(self) -> None:
@@ -227,8 +239,9 @@ def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[R
         if same := sorted(names[first] & names[second]):
             synchronous = any(answers.is_synchronous(readings[one].config or {}) for one in (first, second))
             sentence = (
-                f"its instance {one_line(same[0], 80)} has the same name as one at {first}. With synchronous_mode, a failover inside "
-                "a member can then lose commits: give every instance of all members a name of its own"
+                f"its instance {one_line(same[0], 80)} has the same name as one at {first}. With "
+                "synchronous_mode, a failover inside one Patroni cluster can then lose commits: make "
+                "instance names unique across all database members"
             )
             yield RightProblem(target=second, sentence=sentence, warning=not synchronous)
 

@@ -26,12 +26,13 @@ from failover.secret_files import read_private_file
 TIMEOUT_S, CONNECT_S = 10.0, 3.0
 BODY_MAX = 1 << 20
 REFUSALS = {
-    401: "Patroni wants the USER:PASSWORD of its restapi.authentication: put them into `credentialsFile`",
-    403: "Patroni refuses this machine: add it to restapi.allowlist, and ask for no client certificate",
+    401: "Patroni requires the USER:PASSWORD of its restapi.authentication: put them into `credentialsFile`",
+    403: "Patroni refuses this machine: add it to restapi.allowlist, and do not require a client certificate",
 }
 NOT_BY_PROXY = (
-    "Patroni refuses changes through the API server's proxy, which passes on no password: give the member `urls` and a "
-    "`credentialsFile`, or let restapi.allowlist admit the API server without a password"
+    "Patroni refuses changes through the API server's proxy, which does not forward "
+    "passwords: give the member `urls` and a `credentialsFile`, or let "
+    "restapi.allowlist admit the API server without a password"
 )
 
 
@@ -56,7 +57,9 @@ class PatroniClient:
             cookie_jar=aiohttp.DummyCookieJar(),
         )
         if permit is not None and not permit.still_good(self._clock.now().mono):
-            raise Conflict(f"{url}: the permit expired before the request was sent; nothing was changed")
+            raise Conflict(
+                f"{url}: the leader's permit expired before the request was sent; nothing was changed"
+            )
         try:
             async with self._session.request(
                 "GET" if body is None else "PATCH",
@@ -70,11 +73,13 @@ class PatroniClient:
                     data += part
                 answer = ApiResponse(response.status, {}, data)
         except aiohttp.ClientConnectorCertificateError as error:
-            raise LocalFault(f"{why_it_broke(error)}; name its authority under `caFile`") from None
+            raise LocalFault(
+                f"{why_it_broke(error)}; set `caFile` to the CA that issued the certificate"
+            ) from None
         except (aiohttp.ClientConnectorDNSError, aiohttp.InvalidURL):
             if url in self._answered:  # the lost region may have served that name
-                raise Unavailable(f"the name of {url} no longer resolves") from None
-            raise LocalFault(f"the name of {url} cannot be resolved; check `urls`") from None
+                raise Unavailable(f"the host name of {url} no longer resolves") from None
+            raise LocalFault(f"the host name of {url} cannot be resolved; check `urls`") from None
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
             raise Unavailable(f"{url} cannot be reached ({why_it_broke(error)})") from None
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
@@ -116,7 +121,7 @@ class AtUrl:
         answer = await self.client.request(self.name, "/config", {})
         if answer.status not in (200, 400):
             raise Rejected(
-                f"{self.name} answers {answer.status} to PATCH /config: let that through to Patroni"
+                f"{self.name} answers {answer.status} to PATCH /config: allow that request to reach Patroni"
             )
 
 
@@ -167,7 +172,7 @@ def _object(name: str, path: str, answer: ApiResponse) -> dict[str, Any]:
     except (ValueError, RecursionError):
         found = None
     if not isinstance(found, dict):
-        raise Unavailable(f"{name} does not answer GET {path} as Patroni does")
+        raise Unavailable(f"{name} did not return a valid Patroni response to GET {path}")
     return found
 
 

@@ -24,12 +24,14 @@ OPERATORS = {
     "stackgres.io/cluster-name": "StackGres",
 }
 """Operators, keyed by the label that each puts on its StatefulSets."""
-NOT_OURS = "its StatefulSet was scaled to 0, and not by failover: scale it up yourself"
+NOT_OURS = "its StatefulSet was scaled to 0, but not by failover: scale it up yourself"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StatefulSet:
-    """`pods`: those that have not ended, also while they terminate. `settled`: its controller has seen the latest `spec`."""
+    """A member's StatefulSet as read. `pods`: those that have not ended, including terminating ones. `settled`: the StatefulSet
+    controller has seen the latest `spec`.
+    """
 
     cluster: KubeCluster
     member: DatabaseMember
@@ -59,10 +61,13 @@ class StatefulSet:
         """Why stopping its pods would destroy their data; "" if it would not."""
         spec, name = self.item["spec"], self.member.stateful_set
         if (spec.get("persistentVolumeClaimRetentionPolicy") or {}).get("whenScaled") == "Delete":
-            return f"a fence would delete the volumes of {name}: set persistentVolumeClaimRetentionPolicy.whenScaled to Retain"
+            return (
+                f"fencing (scaling to 0) would delete the volumes of {name}: set "
+                "persistentVolumeClaimRetentionPolicy.whenScaled to Retain"
+            )
         volumes = spec.get("template", {}).get("spec", {}).get("volumes") or ()
         if not spec.get("volumeClaimTemplates") and all(PASSING_VOLUMES.issuperset(one) for one in volumes):
-            return f"a fence would erase the data of {name}, whose pods have no lasting volume: give them one"
+            return f"fencing (scaling to 0) would erase the data of {name}, whose pods have no persistent volume: give them one"
         return ""
 
     @property

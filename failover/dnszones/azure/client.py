@@ -130,7 +130,7 @@ class AzureClient(VendorClient):
             ) from None
 
     def _without_token(self, error: Exception) -> TargetError:
-        """Entra ID gives each refusal a code that starts with AADSTS."""
+        """Returns the error for a failed token request. Entra ID gives each refusal a code that starts with AADSTS."""
         self._sdk, said = None, first_line(error)
         status = getattr(getattr(error, "response", None), "status_code", 0)
         ours = isinstance(error, FileNotFoundError | PermissionError) or "AADSTS" in said

@@ -117,7 +117,7 @@ class AzureZone(RereadingZone):
             target = one.get("target_resource", {}).get("id")
             if kind in WIRE_TYPES and (target or not rows.values):
                 what = f"alias of {target}" if target else "empty record set"
-                why = f"it is an {what}, which failover never replaces: put plain records in its place"
+                why = f"the DNS name is an {what}, which failover never replaces: replace it with plain records yourself"
                 found[name, kind] = replace(rows.listed(), values=(what,), unwritable=why)
             elif rows.values:
                 found[name, kind] = rows.listed()
@@ -129,7 +129,10 @@ class AzureZone(RereadingZone):
         marked = [
             " ".join(key) for key in names if key in self._last_read and _epoch_of(self._last_read[key])
         ]
-        sentence = f"the metadata of {some(marked)} still has the key {EPOCH}: the application's next changes remove it"
+        sentence = (
+            f"the metadata of {some(marked)} still has failover's temporary key {EPOCH}: "
+            "the application's next DNS changes will remove it"
+        )
         return (*problems, *right_problems(self.entry, (), [sentence] if marked else []))
 
     def _zone(self) -> Any:
@@ -178,7 +181,8 @@ class AzureZone(RereadingZone):
         for item in (one for one in compared.changes if one.before is not None):
             if (epoch := _epoch_of(self._last_read[item.after.key])) > ours:
                 raise FencedOff(
-                    f"{self.where}: {item.after.label} has epoch {epoch} in its metadata {EPOCH}, and ours is {ours}",
+                    f"{self.where}: a newer leader has written {item.after.label}: the record set has epoch "
+                    f"{epoch} in its metadata {EPOCH}, and this controller has epoch {ours}",
                     target=self.name,
                 )
         return compared
@@ -187,7 +191,9 @@ class AzureZone(RereadingZone):
         able = self.capabilities
         refuse_wide_records(self.entry, change, plain=able.values_max, weighted=0)
         if len(change.changes) > able.atomic_names:
-            raise self._too_many(change, f"at most {able.atomic_names} are written under one permit")
+            raise self._too_many(
+                change, f"at most {able.atomic_names} record sets can be written in one change"
+            )
 
     async def _submit_patiently(self, delta: Delta, require_permit: Callable[[], None]) -> str:
         """Raises OutcomeUnknown if only a part was written: the zone has to be read again."""
@@ -201,7 +207,8 @@ class AzureZone(RereadingZone):
                 if not written:
                     raise
                 raise OutcomeUnknown(
-                    f"{error}; {written} of {len(moves)} record sets were written before", target=self.name
+                    f"{error}; {written} of {len(moves)} record sets were written before this error",
+                    target=self.name,
                 ) from None
         return ""
 
