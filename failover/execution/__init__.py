@@ -1,7 +1,6 @@
-"""Decides what a run may do, and never does it: no clock, no I/O, no waiting. `controller/runs` carries the decisions out.
+"""Pure logic that decides what a run may do: no clock, I/O or waiting. `controller/runs` carries out the decisions.
 
-`guards/`: safety rules. `admission` checks plans, `permits` every single change.
-
-`runs/`: run history. `fold` builds runs from the journal, `step_gate` says whether a step may go, `step_machine` what comes
-next.
+`guards/`: safety rules. `admission` checks plans, and `permits` checks each change.
+`runs/`: run history. `fold` builds runs from the journal, `step_gate` decides whether a step may start, and `step_machine`
+chooses the next action.
 """

@@ -26,7 +26,7 @@ STOOD_STILL_S = 0.5
 
 
 class _ConnectionFault(Exception):
-    """Base of the two below. `timed_out`: a time limit passed, so that trying again at once is pointless."""
+    """Base of `NotSent` and `NoDnsAnswer`. `timed_out`: a timeout expired, so an immediate retry is pointless."""
 
     def __init__(self, sentence: str, *, timed_out: bool = False) -> None:
         self.timed_out = timed_out
@@ -161,17 +161,17 @@ class DnsConnection:
 
     async def close(self) -> None:
         """Close, and wait for the listener to end."""
-        self.abort(NoDnsAnswer("we closed the connection"))
+        self.abort(NoDnsAnswer("failover closed the connection"))
         await asyncio.gather(self._listener, return_exceptions=True)
         with contextlib.suppress(OSError):
             await self._writer.wait_closed()
 
 
 async def _in_time(answer: asyncio.Future[dns.message.Message], timeout_s: float) -> dns.message.Message:
-    """The answer, if it comes in time. Raises TimeoutError.
+    """Wait for the answer. Raises TimeoutError.
 
-    If this process stood still until the time was over, the answer may have come unread: then it waits once more. A timeout would
-    end the other questions on the connection too, also a change that was sent a moment ago.
+    Waits once more if this process was paused past the deadline, because the answer may have arrived unread. A timeout would
+    also fail all other requests on the connection, including a change that was just sent.
     """
     clock = asyncio.get_running_loop().time
     for _ in range(2):
@@ -209,5 +209,5 @@ def parse_answer(wire: bytes, question: dns.message.Message) -> dns.message.Mess
     except (dns.exception.DNSException, ValueError, NotImplementedError) as error:
         raise BadAnswer(error, dns.rcode.Rcode(wire[3] & 0x0F) if len(wire) >= 12 else None) from None
     if not question.is_response(answer):
-        raise BadAnswer(ValueError("the answer belongs to another question"), answer.rcode())
+        raise BadAnswer(ValueError("the DNS response does not match the query"), answer.rcode())
     return answer

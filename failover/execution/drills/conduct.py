@@ -1,6 +1,6 @@
 """Decides a drill's next action from its journal entries, its runs and the fleet's state, so that a new leader decides the same.
 
-In names, "go home" means fail back, and a drill "turns" when it is cut short.
+`DrillTurned` records that a drill is cut short and fails back early.
 """
 
 from dataclasses import dataclass
@@ -77,7 +77,7 @@ def next_move(record: DrillRecord, sight: DrillMoment) -> Move:
     drain, last = sight.runs[0], sight.runs[-1]
     if sight.paused and (sight.away or sight.left or not last.state.final):
         return KeepWaiting(
-            f"a pause holds it where it is, until `failover resume`{'; then it turns home' * bool(record.turned)}"
+            f"the drill is paused until you run `failover resume`{'; then it fails back' * bool(record.turned)}"
         )
     if not last.state.final:
         aborts = last is drain and record.turned is not None and last.abort is None
@@ -87,7 +87,9 @@ def next_move(record: DrillRecord, sight: DrillMoment) -> Move:
     if not (sight.away or sight.left):
         return End()
     if why := sight.barred or _given_up(sight.runs[1:]):
-        return End(f"{record.began.domain} stays away, since {why}" if sight.away else sight.left)
+        return End(
+            f"{record.began.domain} still awaits failback, because {why}" if sight.away else sight.left
+        )
     return KeepWaiting(sight.first) if sight.first else GoHome()
 
 
@@ -96,23 +98,24 @@ def _turn(record: DrillRecord, sight: DrillMoment) -> DrillTurned | None:
         return DrillTurned(id=record.id, outcome=outcome, reason=reason)
 
     if not sight.runs:
-        return turned(DrillOutcome.STOPPED, "its controller stopped before the drain began")
+        return turned(DrillOutcome.STOPPED, "the controller stopped before the drill's drain began")
     drain, homeward = sight.runs[0], len(sight.runs) > 1
     if sight.failing:
-        where = "on the way home, " * homeward
+        where = "during the failback, " * homeward
         return turned(DrillOutcome.FAILED if homeward else DrillOutcome.STOPPED, where + sight.failing)
     if drain.abort is not None:
         why = f": {drain.abort.reason}" * bool(drain.abort.reason)
-        return turned(DrillOutcome.STOPPED, f"{drain.abort.actor} aborted its drain{why}")
+        return turned(DrillOutcome.STOPPED, f"{drain.abort.actor} aborted the drill's drain{why}")
     if sight.unhealthy and not homeward:
         return turned(DrillOutcome.STOPPED, sight.unhealthy)
     if not drain.state.final or homeward:
         return None
     if (outcome := outcome_of(drain.plan, drain)).state is not RunState.DONE:
         return turned(
-            DrillOutcome.FAILED, f"its drain ended {outcome.state}: {outcome.summary or drain.sentence}"
+            DrillOutcome.FAILED,
+            f"the drill's drain ended in state {outcome.state}: {outcome.summary or drain.sentence}",
         )
-    return None if sight.away else turned(DrillOutcome.STOPPED, "somebody else has failed back")
+    return None if sight.away else turned(DrillOutcome.STOPPED, "a failback was run outside the drill")
 
 
 def _hold(record: DrillRecord, drain: Run, sight: DrillMoment) -> Move | None:
@@ -120,10 +123,14 @@ def _hold(record: DrillRecord, drain: Run, sight: DrillMoment) -> Move | None:
     held_s, hold_s = (sight.now - drain.closed_at).total_seconds(), record.began.drill.hold_s
     if record.measured is None:
         due = sight.measurable or held_s >= max(hold_s, MEASURES_S)
-        return Measure() if due else KeepWaiting("it waits until every vantage is served elsewhere")
+        return (
+            Measure()
+            if due
+            else KeepWaiting("waiting until the requests of every vantage are served by other clusters")
+        )
     until = drain.closed_at + timedelta(seconds=hold_s)
     return (
-        KeepWaiting(f"it holds {record.began.domain} away until {until:%H:%M:%S} UTC")
+        KeepWaiting(f"keeping traffic away from {record.began.domain} until {until:%H:%M:%S} UTC")
         if held_s < hold_s
         else None
     )
@@ -135,7 +142,10 @@ def _given_up(failbacks: tuple[Run, ...]) -> str:
     """
     tried = [one for one in failbacks if not gives_way(one)]
     if tried and tried[-1].abort is not None:
-        return f"{tried[-1].abort.actor} aborted its failback"
+        return f"{tried[-1].abort.actor} aborted the drill's failback"
     if len(tried) < FAILBACKS_MAX:
         return ""
-    return f"{len(tried)} failbacks did not end well: {outcome_of(tried[-1].plan, tried[-1]).summary or tried[-1].sentence}"
+    return (
+        f"{len(tried)} failback attempts did not succeed: "
+        f"{outcome_of(tried[-1].plan, tried[-1]).summary or tried[-1].sentence}"
+    )

@@ -1,6 +1,4 @@
-"""Builds a drill's final journal entry: whether the `rto` and `rpo` objectives ("promises") were met, and how long each phase
-took.
-"""
+"""Builds a drill's final journal entry: whether the `rto` and `rpo` objectives were met, and how long each phase took."""
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime
@@ -69,7 +67,10 @@ def _verdict(record: DrillRecord, requests: Requests, kept: KeptRequests | None)
     if began.not_proven and not requests.failed and not (proven and requests.asked):
         return DrillOutcome.PASSED, what
     if not requests.asked:
-        return DrillOutcome.PASSED, f"{what}; no application has a name that vantages could ask for"
+        return (
+            DrillOutcome.PASSED,
+            f"{what}; no application has a DNS name that vantages could send requests to",
+        )
     failed = f"{requests.failed} of {requests.asked:,} requests" if requests.failed else "no request"
     if began.not_proven and not requests.failed:
         failed += f" for {some(proven, NAMED)}"
@@ -77,7 +78,7 @@ def _verdict(record: DrillRecord, requests: Requests, kept: KeptRequests | None)
         failed += " on new connections" if requests.failed else " on a new connection"
     return (
         DrillOutcome.PASSED,
-        f"{what}, and {failed} failed{' outside the switch of a database' * bool(requests.excused)}",
+        f"{what}, and {failed} failed{' except during a database switchover' * bool(requests.excused)}",
     )
 
 
@@ -85,14 +86,14 @@ def broken_promises(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iter
     """A message for each missed objective. An unknown measurement counts as missed."""
     for one in recoveries:
         if one.seconds is None:
-            yield f"the recovery of {one.application} is unknown: {one.note}"
+            yield f"the recovery time of {one.application} is unknown: {one.note}"
         elif one.kept is False:
-            predicted = f" and {one.predicted_s:.0f} s of predicted detection" * bool(one.predicted_s)
+            predicted = f" plus {one.predicted_s:.0f} s of predicted detection time" * bool(one.predicted_s)
             took = "may have taken" if one.at_most else "took"
-            yield f"{one.application} {took} {one.seconds:.0f} s{predicted}, and promises {one.rto_s:g} s"
+            yield f"{one.application} {took} {one.seconds:.0f} s{predicted} to recover, but its `rto` is {one.rto_s:g} s"
     for lag in (one for one in lags if one.rpo_s is not None and not one.kept):
-        behind = "an unknown time" if lag.seconds is None else f"{lag.seconds:.1f} s"
-        yield f"the copy of {lag.database} was {behind} behind, and it promises {lag.rpo_s:g} s"
+        behind = "unknown" if lag.seconds is None else f"{lag.seconds:.1f} s"
+        yield f"the replication lag of database {lag.database} was {behind}, and its `rpo` is {lag.rpo_s:g} s"
 
 
 def _spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:

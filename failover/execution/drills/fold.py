@@ -21,7 +21,7 @@ KEPT_MAX = 2000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillRecord:
-    """`first_entry` to `last_entry`: its range in the journal. `hash`: of the last one."""
+    """One drill's history. `first_entry` to `last_entry`: its range in the journal. `hash`: the hash of the last entry."""
 
     began: DrillBegan
     began_at: datetime
@@ -43,13 +43,13 @@ class DrillRecord:
 
     @property
     def outcome(self) -> DrillOutcome | None:
-        """None while it is under way."""
+        """The drill's outcome, or None while the drill is in progress."""
         return self.ended.outcome if self.ended is not None else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillHistory:
-    """Oldest first."""
+    """Past drills and measured incidents, oldest first."""
 
     drills: tuple[DrillRecord, ...] = ()
     incidents: tuple[IncidentMeasured, ...] = ()
@@ -59,7 +59,7 @@ class DrillHistory:
         return next((one for one in reversed(self.drills) if one.ended is None), None)
 
     def of(self, name: str) -> tuple[DrillRecord, ...]:
-        """Those of one `Drill` of the policy."""
+        """The records of the policy's `Drill` with this name."""
         return tuple(one for one in self.drills if one.began.drill.name == name)
 
     def after(self, entry: JournalEntry) -> "DrillHistory":

@@ -8,11 +8,12 @@ from failover.model.kept_connections import KeptRequests, KeptTarget
 
 UNMEASURED_MAX = 10
 """The most unmeasured targets that the journal lists."""
-NOT_REPORTED = "no vantage reported a kept connection; older vantages keep none"
+NOT_REPORTED = "no vantage reported a keep-alive connection; older vantage versions do not open any"
 REMEDY = (
-    "A client that keeps its connection stays with the ingress after the pods have stopped. Limit the age of connections at the "
-    "ingress, and set the Application's `connectionDrain` to more than that age. `failover drain --keep-running` and a Drill with "
-    "`how: traffic` move clients and stop nothing. docs/guides/connections.md has the settings."
+    "A client with a keep-alive connection stays connected to the old ingress after the pods have stopped. Limit "
+    "the age of connections at the ingress, and set the Application's `connectionDrain` to more than that age. "
+    "Alternatively, `failover drain --keep-running` and a Drill with `how: traffic` move traffic without "
+    "stopping pods. See docs/guides/connections.md for the settings."
 )
 
 
@@ -62,7 +63,10 @@ def kept_requests(
 
 def _why_unmeasured(heard: Sequence[KeptSeries]) -> str:
     reasons = (one.doubt or one.detail for one in heard)
-    return next(filter(None, reasons), "no vantage kept it until the failback" if heard else NOT_REPORTED)
+    return next(
+        filter(None, reasons),
+        "no vantage kept a connection open until the failback" if heard else NOT_REPORTED,
+    )
 
 
 def with_more_failures(heard: KeptRequests | None, journaled: KeptRequests | None) -> KeptRequests | None:

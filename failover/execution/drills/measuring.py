@@ -29,20 +29,23 @@ def recovery_of(application: Application, samples: Iterable[NameSample], move: M
     """The time until the last vantage was sent elsewhere for good, and was served there."""
     unknown = Recovery(application=application.name, rto_s=application.rto_s)
     if not application.dns:
-        return replace(unknown, note="it has no DNS name that vantages could ask for")
+        return replace(unknown, note="the application has no DNS name that vantages could send requests to")
     series: dict[tuple[str, str], list[NameSample]] = defaultdict(list)
     for sample in (one for one in samples if one.succeeded is not None):
         series[sample.vantage, sample.name].append(sample)
     heard = {key: each for key, each in series.items() if each[-1].at_mono >= move.fresh_mono}
     if unheard := {one.name for one in application.dns} - {name for _, name in heard}:
-        return replace(unknown, note=f"no vantage could ask for {some(sorted(unheard))}")
+        return replace(unknown, note=f"no vantage could send requests to {some(sorted(unheard))}")
     arrivals = {key: _arrival(each, move) for key, each in heard.items()}
     if waiting := sorted({vantage for (vantage, _), at in arrivals.items() if at is None}):
-        return replace(unknown, note=f"no request from {some(waiting)} has succeeded elsewhere")
+        return replace(unknown, note=f"no request from {some(waiting)} has succeeded at another cluster")
     seconds = round(max(at for at in arrivals.values() if at is not None) - move.began_mono, 1)
     if all(map(_is_placed, heard.values())):
         return replace(unknown, seconds=seconds)
-    note = "its addresses are no cluster's, as behind a proxy, so where requests arrive is unknown"
+    note = (
+        "the application's DNS addresses match no cluster (for example behind a "
+        "proxy), so the cluster that served the requests is unknown"
+    )
     return replace(unknown, seconds=seconds, at_most=True, note=note)
 
 
@@ -54,7 +57,7 @@ def provable(recoveries: Iterable[Recovery], began: DrillBegan) -> Iterator[Reco
         if began.can_prove(one.application):
             yield one
         elif one.rto_s is not None:
-            note = "no request can measure it, so its rto is not kept"
+            note = "the application cannot be measured with requests, so its `rto` counts as missed"
             yield Recovery(application=one.application, rto_s=one.rto_s, note=note)
 
 
@@ -96,6 +99,6 @@ def too_many_failures(samples: Sequence[NameSample], stop_at: float) -> str:
         return ""
     last = failed[-1]
     return (
-        f"{len(failed)} of {len(known)} requests for {last.application} by name failed, from {some(vantages)}; "
+        f"{len(failed)} of {len(known)} requests to the DNS names of {last.application} failed, from {some(vantages)}; "
         f"the limit is {stop_at:g} % ({last.name.rstrip('.')}: {last.detail or 'no answer'})"
     )

@@ -1,6 +1,4 @@
-"""Collects the data for a drill's report. Journal entries after the drill's last are ignored, so the report is reproducible. A
-`Promise` is an `rto` or `rpo` objective with its measurement.
-"""
+"""Collects the data for a drill's report. Journal entries after the drill's last are ignored, so the report is reproducible."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -30,7 +28,10 @@ UNDER_WAY, INCIDENT = "under way", "incident"
 PLANNED = "only planned"
 """The outcome shown for a passed drill with `how: plan`, which must not suggest that traffic moved."""
 NOT_RECORDED = KeptRequests(
-    unmeasured=("the journal has no count of them, as with older vantages or controllers",)
+    unmeasured=(
+        "the journal has no request counts for these connections, for example "
+        "because older vantages or controllers ran the drill",
+    )
 )
 
 
@@ -110,7 +111,9 @@ class DrillReport:
 
 
 def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
-    """`entries`: those with the `run` `DRILLS`, among them the beginning of the drill with this id."""
+    """Build the report of the drill with this id. `entries`: the journal entries whose `run` is `DRILLS`, including the drill's
+    first.
+    """
     history = _history_until(entries, drill)
     record = next(one for one in history.drills if one.id == drill)
     began, ended = record.began, record.ended
@@ -172,14 +175,14 @@ def outcome_of(record: DrillRecord) -> str:
 
 
 def sentence_of(record: DrillRecord) -> str:
-    """The reason of its outcome, or how far it has come."""
+    """The reason for the drill's outcome, or its progress so far."""
     if (ended := record.ended) is not None:
         unsaid = ended.outcome is DrillOutcome.PASSED and ended.requests.asked and ended.kept is None
         return f"{ended.sentence}; {clause(None)}" if unsaid else ended.sentence
     if record.turned is not None:
-        return f"it turns home, since {record.turned.reason}"
+        return f"the drill is stopping early and failing back, because {record.turned.reason}"
     return (
-        f"clients have left {record.began.domain}" if record.measured else f"it drains {record.began.domain}"
+        f"clients have left {record.began.domain}" if record.measured else f"draining {record.began.domain}"
     )
 
 
@@ -214,7 +217,9 @@ def promises_of(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[Pr
 
 
 def _promises(record: DrillRecord) -> tuple[Promise, ...]:
-    """Lags count only if the drain went far enough to be measured: another drill may have switched nothing."""
+    """A drill's objectives and results. Empty if the drill was never measured, because its database switchover may not have
+    happened.
+    """
     return promises_of(record.measured.recoveries, record.began.lags) if record.measured else ()
 
 
@@ -272,42 +277,70 @@ def judged(promises: Sequence[Promise]) -> str:
     made = [one for one in promises if one.promised_s is not None]
     parts = [
         f"{word}: {some(names)}"
-        for word, kept in (("not kept", False), ("unknown", None))
+        for word, kept in (("objective missed", False), ("unknown", None))
         if (names := [f"{one.objective} of {one.subject}" for one in made if one.kept is kept])
     ]
-    return "; ".join(parts) or ("every promise was kept" if made else "nothing was promised")
+    return "; ".join(parts) or ("all objectives were met" if made else "no `rto` or `rpo` objective was set")
 
 
 def _unproven(record: DrillRecord, promises: Sequence[Promise]) -> Iterator[str]:
     began, ended = record.began, record.ended
     if record.outcome is not None and not record.outcome.played:
-        yield "The drill was not played, so it proves nothing."
+        yield "The drill did not run, so it proves nothing."
         return
     if began.drill.how is How.PLAN:
-        yield "Nothing moved: a plan does not show that pods start, names change or clients follow, nor how long that takes."
-        yield "It made no outage, so nothing had to be detected."
+        yield (
+            "Nothing moved: a plan does not show that pods start, DNS records "
+            "change or clients follow, nor how long that takes."
+        )
+        yield "The drill caused no outage, so outage detection was not tested."
         return
-    yield "A drill makes no outage, so it plays no detection. The time of detection is predicted from the policy's timings."
+    yield (
+        "A drill causes no outage, so outage detection is not tested. The "
+        "detection time is predicted from the policy's timings."
+    )
     if record.measured is None:
-        yield f"It {'ended before clients were' if ended else 'has not yet been'} measured, so it shows no promise to be kept."
+        yield (
+            "The drill "
+            f"{'ended before recovery was measured' if ended else 'has not measured recovery yet'}, "
+            "so it does not show that any objective is met."
+        )
     else:
-        yield f"{began.domain} kept running until clients had left it. In an outage their requests fail for that time."
+        yield (
+            f"{began.domain} kept running until clients had left it. In a real outage, "
+            "their requests would fail until they had moved."
+        )
     if began.drill.how is How.TRAFFIC:
         yield f"Nothing stopped in {began.domain}. The drill does not show that the applications work without the replicas there."
     if began.drill.applications:
-        yield f"Only {some(began.drill.applications)} took part. The room for all other applications was not tried."
+        yield (
+            f"Only {some(began.drill.applications)} took part. The drill did not test whether "
+            "there is enough capacity for the other applications."
+        )
     for sentence in began.stays:
         yield f"Not moved: {sentence}."
     if switched := [one.subject for one in promises if one.objective == "rpo"]:
-        yield f"The switch of {some(switched)} was planned. The promotion of a copy after its writer has died was not played."
+        yield (
+            f"The database switchover of {some(switched)} was planned. The drill did not test "
+            "promoting a standby database after the writer has failed."
+        )
     if proxied := [one.subject for one in promises if one.at_most]:
-        yield f"Where requests for {some(proxied)} arrive is unknown, as behind a proxy. The time is an upper bound."
+        yield (
+            f"It is unknown which cluster serves the requests for {some(proxied)}, for example "
+            "because of a proxy. The recovery time is an upper bound."
+        )
     if unknown := [one.subject for one in promises if one.measured_s is None]:
         yield f"No measurement exists for {some(unknown)}."
-    yield "Vantages ask by name through a resolver. A client that keeps a DNS answer beyond its TTL moves later."
+    yield (
+        "Vantages look up the DNS name through a resolver. A client that caches a "
+        "DNS answer beyond its TTL moves later than measured."
+    )
     kept = _kept(record)
     if kept is None or kept.failed is None or kept.unmeasured:
-        yield "Where kept connections were not measured, a client that keeps one may have failed until the failback."
+        yield "Where keep-alive connections were not measured, requests on such connections may have failed until the failback."
     if kept is not None and kept.failed is not None:
-        yield "The kept connections used HTTP/1.1, and were opened as the drill began. Later connections, HTTP/2 and WebSockets may last longer."
+        yield (
+            "The measured keep-alive connections used HTTP/1.1, and were opened as the drill "
+            "began. Later connections, HTTP/2 and WebSockets may last longer."
+        )
         yield "Connections that clients opened to other clusters during the drill were not measured. They break if the failback empties such a cluster before they close."

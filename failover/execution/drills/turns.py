@@ -24,7 +24,7 @@ def next_domain(drill: Drill, history: DrillHistory) -> str:
 
 
 def began_for(drill: Drill, domain: str, policy: Policy, at: datetime, head: int) -> DrillBegan:
-    """`head`: of the journal. It makes the id unique."""
+    """Build a drill's first journal entry. `head`: the journal's latest sequence number, which makes the id unique."""
     return DrillBegan(
         id=f"{drill.name}-{at:%Y%m%d-%H%M}-{head + 1}",
         drill=drill,
@@ -49,7 +49,7 @@ def taking_part(
             if not drill.applications or any(one in asked for one in policy.applications_of(name)):
                 stays.append(
                     f"database {name} stayed in {state.writer}"
-                    + f", and {some(beside)} beside it" * bool(beside)
+                    + f", and {some(beside)} stayed with the database (`beside`)" * bool(beside)
                 )
     moves = [one.name for one in asked if one.name not in held and inside.intersection(one.clusters)]
     return (*moves, *map(part_name, drill.databases)), tuple(stays)

@@ -8,19 +8,19 @@ from failover.model.drills import DrillOutcome, Requests
 from failover.model.kept_connections import KeptRequests
 from failover.model.text import counted
 
-OBJECTIVES = {"rto": "until served elsewhere", "rpo": "lag of the copy"}
+OBJECTIVES = {"rto": "time until served elsewhere", "rpo": "replication lag"}
 PHASES = {
     "decide": "plan and checks",
-    "shed": "room made",
+    "shed": "capacity freed",
     "capacity": "replicas ready elsewhere",
-    "database": "writer switched",
-    "dns-change": "names changed",
-    "dns-effective": "new answers served",
-    "release": "TTL over, old replicas stopped",
+    "database": "database switched over",
+    "dns-change": "DNS records changed",
+    "dns-effective": "new DNS answers served",
+    "release": "TTL expired, old replicas stopped",
     "clients-moved": "last vantage served elsewhere",
     "unfinished": "until the drain ended incomplete",
-    "hold": "held away",
-    "failback": "brought back",
+    "hold": "waiting before failback",
+    "failback": "failed back",
 }
 NOTABLE_MAX = 24
 
@@ -55,7 +55,7 @@ def result(one: Promise) -> str:
     if one.promised_s is None:
         return "-"
     return (
-        "unknown" if one.kept is None else "kept" if one.kept else "not shown" if one.at_most else "not kept"
+        "unknown" if one.kept is None else "kept" if one.kept else "inconclusive" if one.at_most else "missed"
     )
 
 
@@ -69,15 +69,15 @@ def about_requests(requests: Requests) -> str:
     return "; ".join(
         (
             f"from {counted(len(requests.vantages), 'vantage')}",
-            *[f"{requests.excused:,} more failed during a database's announced switch"]
+            *[f"{requests.excused:,} more failed during a planned database switchover"]
             * bool(requests.excused),
-            *[f"{requests.unknown:,} could not be asked"] * bool(requests.unknown),
+            *[f"{requests.unknown:,} could not be sent"] * bool(requests.unknown),
         )
     )
 
 
 def kept_failures(kept: KeptRequests | None) -> str:
-    """`64 of 120`; "-" for a drill that has no such line."""
+    """Format the failed requests on keep-alive connections as `64 of 120`, or "-" if the drill has no such count."""
     if kept is None:
         return "-"
     return "not measured" if kept.failed is None else f"{kept.failed:,} of {kept.asked:,}"
@@ -105,7 +105,7 @@ def period(made: DrillReport) -> str:
 
 
 def tally(year: Sequence[Past]) -> str:
-    """`10 passed, 1 missed, 1 real incident`."""
+    """Count the outcomes, as in `10 passed, 1 missed, 1 real incident`."""
     counts = Counter(one.outcome for one in year)
     real = counts.pop(INCIDENT, 0)
     drills = [f"{count} {word}" for word, count in counts.most_common()]

@@ -38,7 +38,7 @@ SCHEDULE_PREFIX = "schedule/"
 
 
 def is_automatic(actor: str) -> bool:
-    """Whether the actor is automation, the calendar or a drill. Pause and freeze stop those, and never a person."""
+    """Whether the actor is automation, a schedule or a drill. A pause or freeze stops these actors, but never a person."""
     return actor == AUTOMATION or actor.startswith((SCHEDULE_PREFIX, DRILL_PREFIX))
 
 
@@ -108,9 +108,9 @@ def _always(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     if situation.doubt:
         yield refuse("doubt", situation.doubt)
     if not situation.journal_ok:
-        yield refuse("journal", "the journal cannot be written, and nothing is changed without it")
+        yield refuse("journal", "the journal cannot be written, so no changes are allowed")
     if situation.epoch is None or situation.now.mono >= situation.acting_until:
-        yield refuse("lease", "this controller does not hold the lease")
+        yield refuse("lease", "this controller does not hold the leader lease")
     if plan.policy_generation != situation.policy.generation:
         yield refuse(
             "stale-plan",
@@ -202,8 +202,9 @@ def _application_refusals(
     if name in busy:
         run = busy[name]
         sentence = (
-            f"run {run} is under way for this application: `--override busy` supersedes it, `failover resume-run {run}` if it is "
-            f"halted, `failover approve {run}` if it waits for approval, `failover abort {run}` to end it"
+            f"run {run} is under way for this application. Use `--override busy` to replace that "
+            f"run, `failover resume-run {run}` if it is halted, `failover approve {run}` if it waits "
+            f"for approval, or `failover abort {run}` to end it"
         )
         yield refuse("busy", sentence, run, application=name)
     if application is None or plan.run_kind.removes_objects:
@@ -213,7 +214,7 @@ def _application_refusals(
     least = Mode.RECOMMEND if is_drill(actor) else Mode.APPROVE
     shown_only = automatic and not ordered and application.mode.rank < least.rank
     if shown_only and not is_rest_of_an_order(part, plan, situation):
-        sentence = f"mode {application.mode}: automation only shows this plan"
+        sentence = f"mode {application.mode}: automation only shows this plan and does not carry it out"
         yield refuse("mode", sentence, f"mode={application.mode}", application=name)
     # Beside an old writer or a copy its probe may fail. It has to pass once the writer is there.
     follows = any(
@@ -227,7 +228,7 @@ def _application_refusals(
     yield from plan_sheds(part, plan, situation, automatic=automatic)
     for row in part.sheds:
         if row.owner in busy:
-            sentence = f"run {busy[row.owner]} is under way for {row.owner}, which would shed replicas"
+            sentence = f"run {busy[row.owner]} is under way for {row.owner}, which this plan would scale down to free capacity"
             yield refuse("busy", sentence, busy[row.owner], application=name)
 
 
@@ -248,16 +249,17 @@ def _single_writers(
     if moved and automatic:
         yield refuse(
             "single-writer",
-            f"{', '.join(moved)} has a single writer; automation does not move it",
+            f"{', '.join(moved)} is a single writer (it must never run in two places), so automation does not move it",
             *(f"workload={ref}" for ref in moved),
             application=application.name,
         )
 
 
 def _no_target(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
-    """A cluster runs the application after the plan (I11).
+    """Refuse a planned move that would leave no cluster running the application (I11).
 
-    After a loss, the planner compares harms, and the last good answer stays in DNS where nothing serves (`never-empty`).
+    After an outage, the planner picks the least harmful option instead, and DNS keeps its last answer if nothing serves
+    (`never-empty`).
     """
     if plan.run_kind in CONVERGING:
         return  # each removal is checked against the replicas that are ready then
@@ -267,7 +269,7 @@ def _no_target(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
     if part.lost and not part.capacity_after and moves_traffic and not plan.run_kind.answers_loss:
         yield refuse(
             "no-target",
-            f"no cluster would run {part.application} afterwards; the source stays as it is",
+            f"no cluster would run {part.application} afterwards, so the source cluster is left unchanged",
             application=part.application,
         )
 
@@ -286,7 +288,7 @@ def _shares(part: ApplicationPlan, plan: Plan, situation: GuardContext) -> Itera
         if moved > movable(replicas, share):
             yield refuse(
                 "share-per-step",
-                f"{step_name(step)} moves {moved} of {replicas} replicas in one change; at most {share:.0%} may move",
+                f"{step_name(step)} moves {moved} of {replicas} replicas in one change; `sharePerStep` allows at most {share:.0%}",
                 application=part.application,
             )
 

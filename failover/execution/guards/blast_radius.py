@@ -1,6 +1,4 @@
-"""Limits how much is moved (I8): the number of regions evacuated at once, per hour and per day, and the backoff after failed runs.
-An "open loss" is an ongoing outage.
-"""
+"""Limits how much is moved (I8): the number of regions evacuated at once, per hour and per day, and the backoff after failed runs."""
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
@@ -64,9 +62,13 @@ def _at_once(plan: Plan, regions: set[str], away: set[str], situation: GuardCont
     if len(away | regions) > limit:
         yield refuse(
             "regions-at-once",
-            f"{len(away | regions)} regions would be away at once; the limit is {limit} "
-            f"(already away: {', '.join(sorted(away)) or 'none'}); "
-            + ("fail back first" if plan.run_kind is RunKind.DRAIN else "a person decides about more"),
+            f"{len(away | regions)} regions would be out of service at once; the limit is {limit} (already "
+            f"lost, evacuated or drained: {', '.join(sorted(away)) or 'none'}); "
+            + (
+                "fail back first"
+                if plan.run_kind is RunKind.DRAIN
+                else "an operator must decide whether to exceed the limit"
+            ),
             *sorted(away),
         )
 
@@ -83,8 +85,8 @@ def _rate(others: tuple[OpenLoss, ...], situation: GuardContext) -> Iterator[Ref
             regions = ", ".join(region for _, region in recent)
             yield refuse(
                 "rate",
-                f"automation moved away from {regions} in the last {word}, the limit is {limit}; the next may start at "
-                f"{free:%H:%M:%S} UTC, or once a region is healthy again",
+                f"automation moved away from {regions} in the last {word}, and the limit is {limit} per {word}; the next "
+                f"automatic failover may start at {free:%H:%M:%S} UTC, or once a region is healthy again",
                 *(region for _, region in recent),
             )
 
@@ -114,8 +116,8 @@ def overloaded(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Ref
     return {
         application: refuse(
             "overloaded",
-            f"{', '.join(plan.sources)} received clients of {', '.join(lost)} and may be overloaded: its control plane is not "
-            "down, and it keeps its address",
+            f"{', '.join(plan.sources)} took over the traffic of {', '.join(lost)} and may be overloaded "
+            "rather than lost: its control plane is not down, so its address stays in DNS",
             *lost,
             application=application,
         )
@@ -126,10 +128,10 @@ def overloaded(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Ref
 def _patience(
     regions: set[str], history: tuple[RunSummary, ...], situation: GuardContext
 ) -> Iterator[Refusal]:
-    """The pause after a failed run for the same regions: 15 s, doubled by each further failure within the hour.
+    """Refusals during the backoff after a failed run for the same regions: 15 s, doubled by each further failure within the hour.
 
-    After a person's abort it is the whole hour, unless the application has returned since. A person's `resume` or `ack` ends
-    it.
+    After a person's abort the backoff is one hour, unless the application has failed back since. `resume` or `ack` ends the
+    backoff.
     """
     now, since = situation.now.wall, situation.patience_from
     troubled = [
@@ -148,8 +150,9 @@ def _patience(
         if item.aborted_by and item.closed_at is not None:
             until = item.closed_at + timedelta(seconds=RETRY_WINDOW_S)
             sentence = (
-                f"{item.aborted_by} aborted run {item.id}: automation leaves this alone until {until:%H:%M:%S} UTC; "
-                "`failover resume` or `failover ack` lets it act again, `failover evacuate` acts now"
+                f"{item.aborted_by} aborted run {item.id}, so automation does not retry until "
+                f"{until:%H:%M:%S} UTC; run `failover resume` or `failover ack` to let automation "
+                "retry, or `failover evacuate` to fail over now"
             )
             yield refuse("retry-later", sentence, item.id)
             return

@@ -46,7 +46,7 @@ class DueCheck:
 
 
 def checks_before(run: Run, step: Step, values: Values) -> list[DueCheck]:
-    """`step`: a change of records, the stop of a single writer, or the step that begins a database's switchover."""
+    """The checks that must pass before `step`: a DNS change, the stop of a single writer, or the start of a database switchover."""
     if run.plan.run_kind not in CHECKED_RUNS or FAILING_CHECK in run.plan.overrides:
         return []
     found = (
@@ -110,7 +110,9 @@ def failing_check(application: ApplicationName, causes: Mapping[ClusterName, str
     """The refusal of a step while these clusters fail the application's check."""
     where = "; ".join(f"in {name}: {cause}" for name, cause in causes.items())
     evidence = (f"cluster={name}" for name in causes)
-    return refuse(FAILING_CHECK, f"{application} fails its check {where}", *evidence, application=application)
+    return refuse(
+        FAILING_CHECK, f"{application} fails its health check {where}", *evidence, application=application
+    )
 
 
 def ways_on(run: Run, step: Step) -> str:
@@ -130,7 +132,7 @@ def ways_on(run: Run, step: Step) -> str:
         options = ["--to", str(next(moves).target), *options]
     onwards = command_line(plan.run_kind, str(plan.domain), [name], options)
     back = _way_back(run, name)
-    return f"{stopped}. To go on anyway: `{onwards}`" + (f". To go back: `{back}`" if back else "")
+    return f"{stopped}. To continue anyway: `{onwards}`" + (f". To roll back: `{back}`" if back else "")
 
 
 def _way_back(run: Run, application: ApplicationName) -> str:

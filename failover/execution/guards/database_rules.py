@@ -1,5 +1,6 @@
-"""Guards for a database role change: one writer at a time, no data loss that nobody accepted, and no data erased by automation. A
-"deposed" member is a replaced primary, and a "copy" is a standby database.
+"""Guards for a database role change: one writer at a time, no data loss that nobody accepted, and no data erased by automation.
+
+A "deposed" database member is a replaced primary.
 """
 
 from collections.abc import Iterator
@@ -27,30 +28,42 @@ def database_refusals(
         or state is None
         or not {change.cluster, change.other or change.cluster} <= set(database.clusters)
     ):
-        yield refuse("stale-plan", f"the policy no longer has these members of {change.database}")
+        yield refuse(
+            "stale-plan",
+            f"the policy no longer lists the members of database {change.database} that this step changes",
+        )
         return
     deposed = state.record.deposal(change.cluster) is not None
     if change.action is DatabaseAction.DISCARD and (is_automatic(run.actor) or not deposed):
         yield refuse(
-            "discard", f"only a person discards the writes of {change.cluster}, and only while it is deposed"
+            "discard",
+            f"cannot discard the database writes in {change.cluster}: only an operator may discard "
+            "writes, and only those of an old writer that was replaced",
         )
     elif change.action is DatabaseAction.FOLLOW and (
         deposed or state.member(change.cluster).look.role is not MemberRole.COPY
     ):
-        yield refuse("discard", f"{change.cluster} is no copy, and another source could erase its writes")
+        yield refuse(
+            "discard",
+            f"the database member in {change.cluster} is not a standby database, so "
+            "changing its replication source could erase its writes",
+        )
     elif change.action is DatabaseAction.FOLLOW and state.is_beyond_fork(change.cluster, situation.now):
         yield refuse(
-            "discard", f"{change.cluster} may have writes of the old writer that {change.other} lacks"
+            "discard",
+            f"the standby database in {change.cluster} may have writes from the old writer that {change.other} lacks",
         )
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is RunKind.FENCING and not deposed:
-        yield refuse("one-writer", f"{change.cluster} is no longer owed a fence")
+        yield refuse("one-writer", f"the database member in {change.cluster} no longer needs to be fenced")
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is not RunKind.FENCING:
         yield from _writer_answers(state, run, situation)
     elif change.action is DatabaseAction.DEMOTE and change.other is not None:
         other = state.member(change.other)
         if not other.is_now(MemberRole.COPY, situation.now) or other.look.configured is MemberRole.WRITER:
             yield refuse(
-                "one-writer", f"the member at {change.other} does not answer as a copy, so the writer stays"
+                "one-writer",
+                f"the database member in {change.other} is not confirmed to be a standby "
+                "database, so the current writer is not demoted",
             )
     elif change.action is DatabaseAction.PROMOTE:
         yield from _promotion(database, state, step, run, situation)
@@ -59,7 +72,10 @@ def database_refusals(
 def _writer_answers(state: DatabaseState, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """A writer that returns before anything was sent stays the writer."""
     if not run.role_written and state.writer is not None and state.writing(situation.now) == (state.writer,):
-        yield refuse("writer-answers", f"the writer at {state.writer} answers again, and stays the writer")
+        yield refuse(
+            "writer-answers",
+            f"the database writer in {state.writer} is reachable again, so it is not replaced",
+        )
 
 
 def _promotion(
@@ -78,11 +94,17 @@ def _promotion(
                 and other.look.configured is not MemberRole.COPY
             )
             if (writes or running) and (is_automatic(run.actor) or record.deposal(other.cluster) is None):
-                yield refuse("one-writer", f"the member at {other.cluster} may take writes")
+                yield refuse(
+                    "one-writer",
+                    f"cannot promote a new writer: the database member in {other.cluster} may still accept writes",
+                )
     if step.way is Way.PLANNED and database.driver.demotes_first:
         position = member.look.position
         if record.handover is None or position is None or position < record.handover.position:
-            yield refuse("one-writer", f"{step.cluster} was not seen to have the old writer's last position")
+            yield refuse(
+                "one-writer",
+                f"cannot confirm that the standby database in {step.cluster} has replicated up to the old writer's last position",
+            )
     if step.way.lossy and is_automatic(run.actor) and record.writer != step.cluster:
         for other in state.seen.members:
             counts = (
@@ -92,5 +114,6 @@ def _promotion(
             )
             if counts and other.furthest > member.furthest:
                 yield refuse(
-                    "copy-behind", f"the copy at {other.cluster} has more writes than that at {step.cluster}"
+                    "copy-behind",
+                    f"the standby database in {other.cluster} is more up to date than the one to be promoted in {step.cluster}",
                 )
