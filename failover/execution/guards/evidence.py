@@ -58,7 +58,7 @@ def source_verdicts(plan: Plan, situation: GuardContext) -> tuple[tuple[str, Ver
 
 
 def still_failing(plan: Plan, name: str, situation: GuardContext) -> IntermittentFailure | None:
-    """The intermittent failure that justifies leaving a source; None if the plan rests on verdicts, or the failure is over."""
+    """The intermittent failure that justifies leaving a source; None if the plan is based on verdicts, or the failure is over."""
     return situation.judgement.intermittent_at(ClusterName(name)) if plan.intermittent else None
 
 
@@ -84,13 +84,20 @@ def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Ref
             continue
         outside = {vantage.name for vantage in fleet.outside_vantages(RegionName(situation.region_of(name)))}
         if len(outside.intersection(failure.seen_by)) < fleet.quorum:
-            yield refuse("quorum", f"{failure.sentence}, {fleet.quorum} are needed", *failure.seen_by)
+            yield refuse(
+                "quorum",
+                f"{failure.sentence}, but a quorum requires {fleet.quorum} vantages",
+                *failure.seen_by,
+            )
         if len(failure.seen_since(situation.now.mono - LATELY_S)) < fleet.quorum:
             yield refuse("stale-evidence", f"{name} failed again and again, but not in the last two minutes")
     yield from _others_alive(plan, situation, situation.now.mono - fleet.timing.evidence_max_age_s)
     regions = {situation.region_of(name) for name in plan.sources}
     if away := sorted(regions_away(situation.history, situation) - regions):
-        sentence = f"{', '.join(away)} is away already: its clients may be what {', '.join(sorted(regions))} cannot carry"
+        sentence = (
+            f"traffic has already moved away from {', '.join(away)}, and that extra "
+            f"traffic may be overloading {', '.join(sorted(regions))}"
+        )
         yield refuse("regions-at-once", sentence, *away)
 
 
@@ -110,7 +117,8 @@ def gone_by_quorum(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             yield refuse("not-confirmed", f"{name}: {verdict.sentence or 'the verdict is not confirmed yet'}")
         if plan.run_kind is RunKind.EVACUATION and verdict.kind is not VerdictKind.DOWN:
             yield refuse(
-                "not-confirmed", f"{name} is {verdict.kind}: its control plane is not down by quorum"
+                "not-confirmed",
+                f"{name} is {verdict.kind}: an automatic evacuation requires a quorum of vantages to see its control plane down",
             )
         yield from without_dissent(name, verdict, plan, situation)
         yield from stale_evidence(name, verdict, situation)
@@ -134,14 +142,14 @@ def without_dissent(name: str, verdict: Verdict, plan: Plan, situation: GuardCon
         if len(downs) < fleet.quorum:
             yield refuse(
                 "quorum",
-                f"{name}: {len(downs)} vantages see its {WORDS[signal.signal]} down, {fleet.quorum} of "
-                f"{len(fleet.vantages)} are needed",
+                f"{name}: {len(downs)} vantages see its {WORDS[signal.signal]} down, but a "
+                f"quorum requires {fleet.quorum} of {len(fleet.vantages)}",
                 *(f"down={vote}" for vote in sorted(downs)),
             )
         if dissent:
             yield refuse(
                 "quorum",
-                f"{name}: {', '.join(dissent)} still reaches it from outside",
+                f"{name}: still reachable from outside its region, by {', '.join(dissent)}",
                 *(f"up={vote}" for vote in dissent),
             )
 
@@ -151,14 +159,14 @@ def _votes(signal: SignalView, wanted: Vote) -> set[str]:
 
 
 def stale_evidence(name: str, verdict: Verdict, situation: GuardContext) -> Iterator[Refusal]:
-    """I2: a quorum of vantages must have failed within the evidence limit."""
+    """Refuse unless a quorum of vantages saw a failure within the maximum age of evidence (I2)."""
     limit = situation.policy.fleet.timing.evidence_max_age_s
     fresh = {item.vantage for item in verdict.evidence if situation.now.mono - item.measured_mono <= limit}
     quorum = situation.policy.fleet.quorum
     if len(fresh) < quorum:
         yield refuse(
             "stale-evidence",
-            f"{name}: {len(fresh)} vantages saw it fail within the last {limit:g} s, {quorum} are needed",
+            f"{name}: {len(fresh)} vantages saw it fail within the last {limit:g} s, but a quorum requires {quorum}",
         )
 
 
@@ -168,7 +176,10 @@ def _others_alive(plan: Plan, situation: GuardContext, first_failure: float | No
     relied_on = {situation.region_of(name) for name in relied_on_by(plan, situation)}
     doubtful = sorted(set(suspects) & relied_on)
     if doubtful:
-        sentence = f"no success from {', '.join(doubtful)} since the first failure: it may be down as well"
+        sentence = (
+            f"the plan relies on {', '.join(doubtful)}, which may be down as well: no "
+            "probe has succeeded there since the outage began"
+        )
         yield refuse("others-alive", sentence, *doubtful)
 
 
@@ -199,7 +210,7 @@ def serves_still(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     instead = "".join(f". {sentence}" for sentence in _down_elsewhere(plan, situation))
     for name, verdict in source_verdicts(plan, situation):
         if verdict is not None and verdict.kind.serves:
-            sentence = f"{name} is {verdict.kind}: use drain for a planned move{instead}"
+            sentence = f"{name} is {verdict.kind}: use `failover drain` for a planned move{instead}"
             yield refuse("still-serving", sentence, verdict.sentence)
             instead = ""
 
@@ -221,7 +232,10 @@ def _down_elsewhere(plan: Plan, situation: GuardContext) -> Iterator[str]:
         if name in down
     }
     for domain, kind in list(domains.items())[:DOWN_NAMED]:
-        yield f"It is {domain.replace('/', ' ')} that is {kind}: `failover evacuate {domain}` moves whatever is still there"
+        yield (
+            f"Did you mean {domain.replace('/', ' ')}, which is {kind}? `failover evacuate "
+            f"{domain}` moves any applications that are still there"
+        )
 
 
 def _serves_or_unprobed(verdict: Verdict | None, name: ClusterName, situation: GuardContext) -> bool:
@@ -239,7 +253,10 @@ def both_sides_alive(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
         verdict = situation.judgement.of_cluster(name)
         if not _serves_or_unprobed(verdict, name, situation):
             kind = verdict.kind if verdict else VerdictKind.UNKNOWN
-            yield refuse("not-serving", f"{name} is {kind}: a drain needs a source that serves; use evacuate")
+            yield refuse(
+                "not-serving",
+                f"{name} is {kind}: a drain requires a cluster that is serving traffic; use `failover evacuate` instead",
+            )
 
 
 def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
@@ -251,7 +268,9 @@ def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     )
     if gone:
         yield refuse(
-            "incident", f"{', '.join(gone)} no longer serves: nothing is rebalanced during an outage", *gone
+            "incident",
+            f"{', '.join(gone)} no longer serves traffic: cannot rebalance during an outage",
+            *gone,
         )
     away = sorted(regions_away(situation.history, situation))
     if away:
@@ -262,7 +281,9 @@ def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
         verdict = situation.judgement.of_cluster(name)
         if not _serves_or_unprobed(verdict, name, situation):
             kind = verdict.kind if verdict else VerdictKind.UNKNOWN
-            yield refuse("not-serving", f"{name} is {kind}: a rebalancing needs clusters that serve")
+            yield refuse(
+                "not-serving", f"{name} is {kind}: a rebalance requires clusters that are serving traffic"
+            )
 
 
 def no_longer_failing(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
@@ -270,16 +291,22 @@ def no_longer_failing(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
         if verdict is not None and verdict.kind.no_longer_serves:
-            yield refuse("incident", f"{name} is {verdict.kind}: what was prepared for it stays", name)
+            yield refuse(
+                "incident",
+                f"{name} is {verdict.kind}: the replicas that were pre-scaled to replace this cluster are kept",
+                name,
+            )
 
 
 def returned(plan: Plan, situation: GuardContext, *, waits: bool = True) -> Iterator[Refusal]:
-    """Refusals of a failback to a cluster that has not been healthy for `stable`, or is held down (I26). `waits`: for `stable`."""
+    """Refusals of a failback to a cluster that has not been healthy for `stable`, or is held down (I26). `waits`: whether `stable`
+    applies.
+    """
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
         kind = verdict.kind if verdict else VerdictKind.UNKNOWN
         if verdict is None or kind is not VerdictKind.HEALTHY:
-            yield refuse("not-stable", f"{name} is {kind}: a failback goes to a healthy cluster only")
+            yield refuse("not-stable", f"{name} is {kind}: a failback requires a healthy cluster")
         else:
             yield from _unsettled(verdict, situation, waits)
 

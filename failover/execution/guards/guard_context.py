@@ -44,14 +44,16 @@ NO_READING = ReadinessReading({})
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GuardContext:
-    """`acting_until`: monotonic second after which nothing is sent (-inf: not leading). `paused`, `doubt`: sentences, "" if not.
+    """The state against which guards check a plan or a change.
 
-    `sent_last_second`: changes sent per target in the last second, `last_sent`: monotonic second of the latest one (I12).
-    `journal_ok`: the store takes appends.
+    `acting_until`: monotonic second after which nothing is sent (-inf: not the leader).
+    `paused`, `doubt`: why automation is paused, and why the journal is unverified; otherwise "".
+    `sent_last_second`: changes sent per target in the last second. `last_sent`: monotonic second of the latest one (I12).
+    `journal_ok`: the journal can be written.
     `owned`: DNS names that this fleet has written.
-    `readiness`: ready replicas in the clusters that stay, read right before a removal.
+    `readiness`: ready replicas in the remaining clusters, read just before a removal.
     `owned_objects`: the objects in each cluster that failover created or adopted.
-    `deletions`: what people have ordered to go, and no deploy has brought back.
+    `deletions`: deletions that operators requested, and that no later deploy has reversed.
     `single_by_volume`: workloads that mount a volume which only one node may write.
     `patience_from`: failed runs before this time no longer delay automation (set by a person's `resume` or `ack`).
     """

@@ -21,7 +21,10 @@ def object_refusals(change: ObjectChange, run: Run, situation: GuardContext) -> 
     """Refusals of one change of an object."""
     yield from control_plane(change.cluster, run, situation)
     if bool(change.uid) != bool(change.resource_version):
-        yield refuse("absolute", f"a change of {change.object} names both its UID and its resourceVersion")
+        yield refuse(
+            "absolute",
+            f"a change of {change.object} must specify both its UID and its resourceVersion, or neither",
+        )
     if change.action is not ObjectAction.APPLY:
         yield from _removal_refusals(change, run, situation)
     elif change.uid and not _is_ours(change, situation):
@@ -34,7 +37,7 @@ def object_refusals(change: ObjectChange, run: Run, situation: GuardContext) -> 
     if change.force and "not-ours" not in run.plan.overrides:
         yield refuse(
             "conflict",
-            f"fields of {change.object} in {change.cluster} belong to another manager",
+            f"fields of {change.object} in {change.cluster} belong to another field manager",
             application=change.application,
         )
 
@@ -65,14 +68,15 @@ def _removal_refusals(change: ObjectChange, run: Run, situation: GuardContext) -
     """
     cluster, row = ClusterName(change.cluster), _row(change, situation)
     if row is None:
-        sentence = f"{change.object} in {cluster} does not belong to failover, and is left alone"
+        sentence = f"{change.object} in {cluster} is not managed by failover, and is left unchanged"
         yield refuse("not-ours", sentence, f"uid={change.uid}", application=change.application)
         return
     if change.action is ObjectAction.REPLACE:
         loses_data = holds_data(change.object) or outlasts_others(change.object)
         if run.plan.run_kind is not RunKind.DEPLOY or is_automatic(run.actor) or loses_data:
             sentence = (
-                f"only a person's deploy replaces {change.object} in {cluster}, and never an object with data"
+                f"cannot replace {change.object} in {cluster}: only a manual deploy may "
+                "replace objects, and never an object that holds data"
             )
             yield refuse("absence", sentence, application=change.application)
         return
@@ -86,11 +90,15 @@ def _removal_refusals(change: ObjectChange, run: Run, situation: GuardContext) -
         yield refuse("absence", sentence, application=change.application)
     deletes = change.action is ObjectAction.DELETE and holds_data(change.object)
     if deletes and not (ordered is not None and ordered.with_data) and "data" not in run.plan.overrides:
-        yield refuse("data", f"{change.object} in {cluster} holds data", application=change.application)
+        yield refuse(
+            "data",
+            f"{change.object} in {cluster} holds data, so deleting it requires `--with-data`",
+            application=change.application,
+        )
 
 
 def absence_refusal(change: ScaleChange, run: Run) -> Iterator[Refusal]:
-    """A deploy takes replicas only from workloads that its manifests name: a file that is gone deletes nothing."""
+    """Refuse a deploy's scale-down of a workload that is not in its manifests: removing a file must not stop anything."""
     if run.plan.run_kind is not RunKind.DEPLOY or change.after >= change.before:
         return
     named = any(
@@ -102,5 +110,6 @@ def absence_refusal(change: ScaleChange, run: Run) -> Iterator[Refusal]:
     )
     if not named:
         yield refuse(
-            "absence", f"no manifest names {change.workload}: that it is missing there stops no replicas"
+            "absence",
+            f"cannot scale down {change.workload}: a deploy never stops a workload that is missing from the manifests",
         )

@@ -1,4 +1,4 @@
-"""Finds ongoing outages, called "open losses" (I8): regions that runs moved away from and that are not yet healthy again.
+"""Finds ongoing outages (I8): regions that runs moved away from and that are not yet healthy again.
 
 A region's outage counts once, however many runs it takes. The outage ends when the region is healthy and not held down, even
 before failback.

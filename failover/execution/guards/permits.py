@@ -84,7 +84,9 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
     change = intent.change
     same = isinstance(change, RecordsChange) and all(one.before == one.after for one in change.change.changes)
     if not (same or isinstance(change, RaiseFence)):
-        return refuse("off-plan", "only a fence is changed outside a run")
+        return refuse(
+            "off-plan", "this change is not part of a run, and only a fence may be changed outside a run"
+        )
     return next(_leadership(intent.epoch, situation), None) or Permit(
         intent=intent.id,
         epoch=intent.epoch,
@@ -125,9 +127,14 @@ def grant_scratch(
     It needs no lease: no run reads or writes these names.
     """
     if application != SCRATCH:
-        return refuse("own-names", f"a selftest does not change the fence of {application}")
+        return refuse(
+            "own-names", f"a DNS selftest may not change the fence record of application {application}"
+        )
     if other := next((name for name in names if not is_scratch(name, zone.apex)), None):
-        return refuse("own-names", f"{other} is no scratch name, and a selftest changes no other")
+        return refuse(
+            "own-names",
+            f"a DNS selftest may change only its own temporary DNS names, and {other} is not one of them",
+        )
     return Permit(
         intent=IntentId(SCRATCH),
         epoch=epoch,
@@ -180,11 +187,11 @@ def _waits_for_no_verdict(run: Run, cluster: str) -> bool:
 
 def _leadership(epoch: Epoch, situation: GuardContext) -> Iterator[Refusal]:
     if situation.now.mono >= situation.acting_until:
-        yield refuse("lease", "the lease has ended, or is about to")
+        yield refuse("lease", "this controller's leader lease has expired, or is about to expire")
     if situation.epoch is None or epoch != situation.epoch:
         yield refuse(
             "epoch",
-            f"the change was composed in epoch {epoch}; the present epoch is {situation.epoch}",
+            f"the change was prepared in leader epoch {epoch}, but the current epoch is {situation.epoch}",
         )
     if not situation.journal_ok:
         yield refuse("journal", "the journal cannot be written")
@@ -193,7 +200,9 @@ def _leadership(epoch: Epoch, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def automation_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    """Refusals that halt a run of automation. After its first change of a name or a role the run needs no further evidence (I21)."""
+    """Refusals that halt an automatic run. After its first change of a DNS record or database role, the run needs no further
+    evidence (I21).
+    """
     yield from _holding_back(run, situation)
     yield from returned_sources(run, situation)
     if run.committed or not run.plan.answers_loss:
@@ -232,7 +241,10 @@ def returned_sources(run: Run, situation: GuardContext) -> Iterator[Refusal]:
 def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
     """The change matches a step of the plan, the steps that it needs are done, and the intent cites its evidence."""
     if not intent.evidence:
-        yield refuse("no-evidence", "the change cites neither an observation nor a person")
+        yield refuse(
+            "no-evidence",
+            "the change has no recorded justification: neither a probe result nor an operator's request",
+        )
     change = intent.change
     if run.state in (RunState.HALTED, RunState.AWAITING_APPROVAL):
         yield refuse("halted", f"run {run.id} is {run.state}")
@@ -244,7 +256,9 @@ def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
         }
         if run.state.final or change.epoch != intent.epoch or change.cluster not in touched:
             yield refuse(
-                "off-plan", f"the plan changes nothing in {change.cluster} with epoch {change.epoch}"
+                "off-plan",
+                f"cannot raise the fence in {change.cluster} to epoch {change.epoch}: the "
+                "run has no changes to make there in that epoch",
             )
         return
     step = run.plan.by_id.get(intent.step)
@@ -253,15 +267,15 @@ def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
             "aborted", f"run {run.id} is being aborted: {name_in(run.plan, intent.step)} does not start"
         )
     if step is None or run.state.final:
-        yield refuse("off-plan", f"{name_in(run.plan, intent.step)} is no open step of run {run.id}")
+        yield refuse("off-plan", f"{name_in(run.plan, intent.step)} is not a pending step of run {run.id}")
         return
     if not _same(change, step):
-        yield refuse("off-plan", f"the change differs from {step_name(step)} that was planned")
+        yield refuse("off-plan", f"the change differs from the planned step: {step_name(step)}")
     missing = [
         name_in(run.plan, needed) for needed in step.needs if run.steps[needed].state is not StepState.DONE
     ]
     if missing:
-        yield refuse("order", f"{step_name(step)} starts after {', '.join(missing)}")
+        yield refuse("order", f"{step_name(step)} must wait for {', '.join(missing)}")
 
 
 def _same(
@@ -327,7 +341,5 @@ def _velocity(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
     if rate >= 1:
         sentence = f"{sent} changes went to {target} in the last second; the limit is {rate:g}"
     else:
-        sentence = (
-            f"the last change went to {target} {ago:.1f} s ago, and {1 / rate:g} s must pass between two"
-        )
+        sentence = f"the last change went to {target} {ago:.1f} s ago, and the rate limit requires {1 / rate:g} s between changes"
     yield refuse("velocity", sentence)

@@ -33,7 +33,11 @@ def capacity_floor_refusal(
     """
     reading, changes = situation.readiness, list(changes)
     if reading.clients is None:
-        yield refuse("capacity-floor", "the ready replicas were not read", application=application.name)
+        yield refuse(
+            "capacity-floor",
+            "cannot check the remaining capacity: the number of ready replicas was not read",
+            application=application.name,
+        )
         return
     rows = [
         row for part in plan.applications if part.application == application.name for row in part.placements
@@ -100,13 +104,14 @@ def _below_floor(
         *([f"{', '.join(gone)} no longer serves"] if gone else []),
         *(f"ready replicas in {name} are unknown ({why})" for name, why in sorted(silent.items())),
         *([f"fewer replicas than planned are ready in {', '.join(weak)}"] if weak else []),
-        *([f"no name sends clients to {', '.join(unreached)}"] if unreached else []),
+        *([f"no DNS name sends clients to {', '.join(unreached)}"] if unreached else []),
     ]
     stale = plan.run_kind.answers_loss and not reasons and "capacity-floor" not in plan.overrides
     return refuse(
         "stale-plan" if stale else "capacity-floor",
-        f"{'; '.join(reasons) or 'the other clusters run too few'}: without {without}, {after.capacity} ready replicas would be "
-        f"left for a demand of {after.demand}; the floor is {application.floor} %",
+        f"{'; '.join(reasons) or 'the other clusters run too few replicas'}: without "
+        f"{without}, {after.capacity} ready replicas would be left for a demand of "
+        f"{after.demand}; the floor is {application.floor} % of the demand",
         *gone,
         *sorted(silent),
         *weak,
@@ -128,8 +133,8 @@ def unproven_refusal(application: Application, plan: Plan, situation: GuardConte
     if silent:
         yield refuse(
             "capacity-floor",
-            f"no vantage has reached {', '.join(silent)} since its latest failure, and this run relies on it: nothing is removed "
-            "until it answers",
+            f"this run relies on {', '.join(silent)}, where no probe has succeeded since the latest "
+            "failure: no traffic or replicas are removed until a probe succeeds",
             *silent,
             application=application.name,
         )
@@ -165,10 +170,10 @@ def _unknown(row: Placement, situation: GuardContext) -> str:
 
 
 def _ready(row: Placement, situation: GuardContext) -> int | str:
-    """Ready replicas by the reading made for this removal, or why they are unknown. Older inventories do not count."""
-    known = situation.readiness.ready.get((row.cluster, row.workload), "they were not read")
+    """The ready replicas as read for this removal, or why they are unknown. Older inventories do not count."""
+    known = situation.readiness.ready.get((row.cluster, row.workload), "the count was not read")
     late = isinstance(known, int) and situation.now.mono >= situation.readiness.good_until
-    return "the reading is too old" if late else known
+    return "the last count is too old" if late else known
 
 
 def _serves(cluster: ClusterName, application: Application, situation: GuardContext) -> bool:

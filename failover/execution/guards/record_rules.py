@@ -73,14 +73,20 @@ def _writer_name(change: ZoneChange, database: Database, situation: GuardContext
             item.after.name,
             item.after.record_type,
         ):
-            yield refuse("own-names", f"{item.after.label} is not the name of {database.name} in this zone")
+            yield refuse(
+                "own-names",
+                f"{item.after.label} is not the DNS name of database {database.name} in this zone",
+            )
         elif item.before is not None and not leads_to_a_member(database, item.before):
-            yield refuse("own-names", f"{item.after.label} leads to no member of {database.name}")
+            yield refuse(
+                "own-names", f"{item.after.label} does not point to any member of database {database.name}"
+            )
         elif item.after != item.before and (
             writer is None or item.after != dns.leading_to(database.member(writer))
         ):
             yield refuse(
-                "unknown-endpoint", f"{item.after.label} would not lead to the writer of {database.name}"
+                "unknown-endpoint",
+                f"{item.after.label} would not point to the writer of database {database.name}",
             )
 
 
@@ -114,7 +120,7 @@ def _capacity_refusals(
     )
     without = (
         ", ".join(sorted({entry.name for entries in leaving for entry in entries}))
-        or "the addresses that leave"
+        or "the addresses being removed"
     )
     steps = (
         step
@@ -130,15 +136,25 @@ def _fences(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iter
     """The change replaces our own fence record, or none, and writes one with our epoch."""
     before, after = change.fence_before, change.fence_after
     if before is not None and before.owner != situation.policy.fleet.name:
-        yield refuse("own-names", f"the fence says that {before.owner} owns these names")
+        yield refuse(
+            "own-names",
+            f"the fence record in the DNS zone shows that another fleet, {before.owner}, manages these DNS names",
+        )
     if before is not None and before.epoch > intent.epoch:
-        yield refuse("epoch", f"the zone's fence has epoch {before.epoch}, ours is {intent.epoch}")
+        yield refuse(
+            "epoch",
+            "a newer leader has written to the DNS zone: the zone's fence has epoch "
+            f"{before.epoch}, and this controller has epoch {intent.epoch}",
+        )
     if (after.epoch, after.owner, after.application) != (
         intent.epoch,
         situation.policy.fleet.name,
         change.application,
     ):
-        yield refuse("epoch", f"the change would write another's fence: {after.text}")
+        yield refuse(
+            "epoch",
+            f"the change would write a fence record for a different epoch, fleet or application: {after.text}",
+        )
 
 
 def _unowned(change: ZoneChange, situation: GuardContext) -> Iterator[Refusal]:
@@ -159,12 +175,12 @@ def _names(
     zone = next((zone for zone in situation.policy.zones if zone.name == change.zone), None)
     name = _dns_name(item, application, change.zone)
     if name is None or zone is None:
-        yield refuse("own-names", f"{after.label} is not a name of {application.name} in this zone")
+        yield refuse("own-names", f"{after.label} is not a DNS name of {application.name} in this zone")
         return
     apex = absolute_name(zone.apex)
     held = absolute_name(after.name)
     if held != apex and not held.endswith(f".{apex}"):
-        yield refuse("own-names", f"{after.name} does not lie in zone {zone.apex}")
+        yield refuse("own-names", f"{after.name} is outside zone {zone.apex}")
     if held == apex and after.record_type is RecordType.CNAME:
         yield refuse("own-names", f"a CNAME at the apex of {zone.apex} would hide its NS and SOA")
     if item.before is not None and item.before.unwritable:
@@ -172,7 +188,10 @@ def _names(
     if after.steered and (sentence := changes_members(item)):
         yield refuse("own-names", f"{after.label}: {sentence}")
     if item.before is not None and item.before.key != after.key:
-        yield refuse("own-names", f"{item.before.name} would become {after.name}")
+        yield refuse(
+            "own-names",
+            f"the change would replace the record set {item.before.name} with a different record set, {after.name}",
+        )
 
 
 def _dns_name(item: RecordChange, application: Application, zone: ZoneName | None = None) -> DNSName | None:
@@ -194,13 +213,16 @@ def _values(
     kind = item.after.record_type
     what = item.after.label
     if len(item.after.weights) not in (0, len(item.after.values)):
-        yield refuse("never-empty", f"{what} would hold values without a weight")
+        yield refuse("never-empty", f"{what} would not have exactly one weight for each value")
         return
     # Resolvers never get a value of weight 0, so it counts as removed. If all weights were 0, all values would be served.
     after = {canonical_value(kind, value) for value in item.after.answered}
     before = {canonical_value(kind, value) for value in item.before.answered} if item.before else set()
     if not after or (kind is RecordType.CNAME and len(after) > 1):
-        yield refuse("never-empty", f"{what} would hold {len(after)} values")
+        yield refuse(
+            "never-empty",
+            f"{what} would hold {len(after)} values, but a record set requires at least one (a CNAME exactly one)",
+        )
     for value in sorted(after - before):
         owners = _owners(value, kind, situation)
         if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched
@@ -215,7 +237,9 @@ def _values(
         and all(_gone(one, situation) for one in staying)
         and not all(_gone(one, situation) for one in leaving)
     ):
-        yield refuse("never-empty", f"{what} would lose the last member that serves")
+        yield refuse(
+            "never-empty", f"{what} would lose its last routing record that points to a serving cluster"
+        )
     for value in sorted(before - after):
         if item.before is not None and item.before.is_standby(value):
             continue  # it gives back the clients that it took for another
@@ -230,8 +254,9 @@ def _values(
                 verdict = situation.judgement.of_cluster(entry.name)
                 yield refuse(
                     "serving-member",
-                    f"{what} would lose {value} of {entry.name}, which is "
-                    f"{verdict.kind if verdict else VerdictKind.UNKNOWN} and not a source of this run",
+                    f"{what} would lose {value} of {entry.name}, but that cluster is "
+                    f"{verdict.kind if verdict else VerdictKind.UNKNOWN} and is not one that this run moves traffic "
+                    "away from",
                 )
 
 

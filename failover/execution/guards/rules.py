@@ -41,53 +41,53 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("doubt", "I28", FIRM, "nothing is changed while the journal is unverified: missing, restored, or inconsistent with the fleet"),
     ("hypothetical", "I25", FIRM, "a what-if plan (`--assume-down`) is never carried out"),
     ("off-plan", "I25", FIRM, "a run sends only the changes of its plan"),
-    ("stale-plan", "I15", FIRM, "a plan is carried out only while what it assumes still holds"),
-    ("no-evidence", "I2", FIRM, "every change cites observations, or the person who asked for it"),
+    ("stale-plan", "I15", FIRM, "a plan is carried out only while its assumptions still hold"),
+    ("no-evidence", "I2", FIRM, "every change records the probe results that justify it, or the person who requested it"),
     # automation only
     ("paused", "I23", AUTOMATION, "`failover pause` stops automation"),
     ("frozen", "I6", AUTOMATION, "automation freezes when more than `correlatedLimit` regions start to fail at once"),
-    ("warm-up", "I7", AUTOMATION, "automation waits after a start until the probes have seen enough"),
-    ("not-confirmed", "I3", AUTOMATION, "automation acts only on a confirmed verdict of the kind that the run needs"),
-    ("quorum", "I3", AUTOMATION, "a quorum of the configured vantages sees the outage, and no vantage outside sees the cluster up"),
-    ("stale-evidence", "I2", AUTOMATION, "the observations are recent"),
-    ("rate", "I8", AUTOMATION, "automation moves away from at most `perHour` and `perDay` regions that are not healthy again"),
+    ("warm-up", "I7", AUTOMATION, "after a controller starts, automation waits until there are enough probe results"),
+    ("not-confirmed", "I3", AUTOMATION, "automation acts only on a confirmed verdict that justifies the run, such as `DOWN` for an evacuation"),
+    ("quorum", "I3", AUTOMATION, "a quorum of the configured vantages must see the outage, and no " "vantage outside the region may see the cluster up"),
+    ("stale-evidence", "I2", AUTOMATION, "automation acts only on recent probe results"),
+    ("rate", "I8", AUTOMATION, "automation fails over at most `perHour` regions per hour and `perDay` " "per day; regions that have recovered do not count"),
     ("overloaded", "I8", AUTOMATION, "automation moves away from a second region only if its control plane is down too, since the region may just be overloaded"),
     ("retry-later", "I8", AUTOMATION, "automation waits longer after each run that failed"),
-    ("mode", "modes", AUTOMATION, "the application's `mode` lets automation act"),
+    ("mode", "modes", AUTOMATION, "automation acts only if the application's `mode` allows it"),
     # blast radius and rates
     ("regions-at-once", "I8", BY_NAME, "at most `regionsAtOnce` regions may be failed over and still unhealthy"),
-    ("halted", "I23", FIRM, "a run that is halted or waits for approval sends nothing"),
+    ("halted", "I23", FIRM, "a run that is halted or waits for approval makes no changes"),
     ("aborted", "I21", FIRM, "a run that is being aborted begins no new step"),
-    ("busy", "I21", BY_NAME, "an application has one run at a time; a manual run replaces the run in progress"),
+    ("busy", "I21", BY_NAME, "an application has one run at a time; with an override, a manual run replaces the run in progress"),
     ("velocity", "I12", BY_NAME, "at most `changesPerSecond` changes go to one cluster or one DNS zone"),
     ("share-per-step", "I12", BY_NAME, "one change moves at most `sharePerStep` of a workload's replicas"),
     # capacity and health
-    ("still-serving", "I4", BY_NAME, "a cluster that serves is not evacuated"),
+    ("still-serving", "I4", BY_NAME, "a cluster that still serves traffic is not evacuated"),
     ("not-serving", "I10", BY_NAME, "a drain or a rebalancing moves replicas between serving clusters only"),
     ("incident", "I6", BY_NAME, "nothing is rebalanced from an outage until its failback; replicas pre-scaled for a cluster stay while that cluster fails"),
-    ("others-alive", "I6", BY_NAME, "the regions that the plan relies on have answered since the outage began"),
-    ("capacity-floor", "I9", BY_NAME, "enough replicas are ready elsewhere before clients move or replicas are removed"),
-    ("shed", "I9", BY_NAME, "only lower-priority applications are scaled down, and only where `onShortage` is `shed`. One with a DNS name keeps a replica in each cluster"),
-    ("no-target", "I11", BY_NAME, "some other cluster can carry the application"),
-    ("not-stable", "I26", BY_NAME, "a failback goes to a cluster that has been healthy for `stable`"),
-    ("held-down", "I26", BY_NAME, "a cluster that flapped takes nothing until its hold-down ends"),
-    ("moved-on", "I26", BY_NAME, "this rule refuses nothing, since failbacks work in any order; scripts may still name it"),
+    ("others-alive", "I6", BY_NAME, "the regions that the plan relies on must have answered probes since the outage began"),
+    ("capacity-floor", "I9", BY_NAME, "enough replicas must be ready elsewhere before clients move or replicas are removed"),
+    ("shed", "I9", BY_NAME, "only lower-priority applications are scaled down, and only where `onShortage` is `shed`. " "An application with a DNS name keeps a replica in each cluster"),
+    ("no-target", "I11", BY_NAME, "an application is moved only if another cluster can run it"),
+    ("not-stable", "I26", BY_NAME, "a failback requires a cluster that has been healthy for the `stable` period"),
+    ("held-down", "I26", BY_NAME, "a cluster that flapped receives no replicas or failback until its hold-down ends"),
+    ("moved-on", "I26", BY_NAME, "this rule has no effect, because failbacks work in any order; the name is still accepted for existing scripts"),
     ("version", "I26", BY_NAME, "traffic returns only to a cluster that runs the desired version"),
     ("failing-check", "I55", BY_NAME, "a planned move sends no more clients to a cluster where the application fails its check"),
     # what the planner may use
-    ("not-healthy", "I11", BY_NAME, "replicas go only to clusters that serve"),
+    ("not-healthy", "I11", BY_NAME, "replicas go only to clusters that are serving traffic"),
     ("cordoned", "people", BY_NAME, "a cordoned cluster takes no replicas"),
     ("inventory-too-old", "I9", BY_NAME, "replicas go only to clusters with a recent inventory; an override uses the last known inventory"),
     ("no-inventory", "I9", BY_NAME, "replicas go only to clusters with an inventory; even with an override, changes that need unknown data wait"),
     ("no-capacity", "I9", BY_NAME, "replicas go only to clusters of known capacity; an override assumes that the source's replicas fit"),
     ("application-down", "I11", BY_NAME, "an application gets no more replicas in a cluster where it runs but clients cannot reach it"),
-    ("source-unreachable", "I10", BY_NAME, "a drain needs the API server of its source"),
-    ("zone-unreadable", "I15", BY_NAME, "DNS records change only in readable zones; even with an override, changes to other zones wait"),
+    ("source-unreachable", "I10", BY_NAME, "a drain requires the API server of the drained cluster to be reachable"),
+    ("zone-unreadable", "I15", BY_NAME, "DNS records change only in readable zones; even with an override, changes to unreadable zones wait"),
     # single changes of replicas
-    ("absolute", "I18", FIRM, "a change sets a value and carries the version that it was computed from"),
-    ("order", "I10", FIRM, "a step begins after the steps that it needs"),
-    ("add-before-remove", "I10", BY_NAME, "replacements are ready before replicas are removed"),
-    ("single-writer", "I10", BY_NAME, "automation never moves a single writer"),
+    ("absolute", "I18", FIRM, "every change sets an absolute value and includes the resource version that it was computed from"),
+    ("order", "I10", FIRM, "a step starts only after the steps that it depends on are done"),
+    ("add-before-remove", "I10", BY_NAME, "replacement replicas must be ready before the original replicas are removed"),
+    ("single-writer", "I10", BY_NAME, "automation never moves a single writer (a workload that must not run in two places)"),
     ("control-plane", "I4", BY_NAME, "nothing is changed in a cluster whose control plane is not up"),
     ("starts-empty", "I47", BY_NAME, "a single writer with volume claims stays in its cluster: elsewhere it starts empty, or on old data"),
     # databases
@@ -97,20 +97,20 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("discard", "I52", FIRM, "only `database rejoin --discard` erases the writes of an old primary"),
     # single changes of other objects
     ("not-ours", "I31", BY_NAME, "only objects that failover created or adopted are changed"),
-    ("conflict", "I31", BY_NAME, "fields that belong to another manager stay as they are"),
-    ("due-elsewhere", "I53", FIRM, "a `once` CronJob is resumed only while no other cluster that answers has it due"),
+    ("conflict", "I31", BY_NAME, "fields that belong to another field manager are not changed"),
+    ("due-elsewhere", "I53", FIRM, "a `once` CronJob is resumed only while it is not active in any other reachable cluster"),
     ("absence", "I36", FIRM, "only a person's command deletes objects: removing a file or an entry stops and deletes nothing"),
     ("data", "I36", BY_NAME, "objects that hold data are deleted only with `--with-data`"),
-    ("soak", "I38", BY_NAME, "a changed version serves in one cluster for `soak` before others get it, region by region"),
+    ("soak", "I38", BY_NAME, "a new version must serve in one cluster for the `soak` period before " "it rolls out to the others, region by region"),
     ("job-unknown", "I19", BY_NAME, "a `once` Job whose outcome is unknown does not run again"),
-    ("job-unproven", "I19", BY_NAME, "a deploy goes on only after its `once` Job was seen to succeed; overridden, it counts as succeeded"),
+    ("job-unproven", "I19", BY_NAME, "a deploy continues only after its `once` Job is confirmed to have " "succeeded; an override treats the Job as succeeded"),
     ("needed", "I36", BY_NAME, "objects that another application needs are not deleted"),
     ("published", "I13", BY_NAME, "objects are not deleted while DNS names send clients to them"),
     # single changes of record sets
     ("never-empty", "I13", FIRM, "a record set is never left without an address"),
     ("own-names", "I14", FIRM, "only the policy's DNS names are changed, and with `steer` only the weights or health checks of clusters' routing records; never NS, SOA or DS records"),
-    ("unknown-endpoint", "I14", FIRM, "only endpoints of the fleet are published"),
-    ("dead-endpoint", "I13", BY_NAME, "no cluster that is down is published"),
+    ("unknown-endpoint", "I14", FIRM, "only endpoints of the fleet's clusters are published in DNS"),
+    ("dead-endpoint", "I13", BY_NAME, "a cluster that is down is not added to DNS"),
     ("serving-member", "I13", BY_NAME, "a cluster that serves stays in DNS unless the run moves away from it"),
     ("still-answered", "I15", BY_NAME, "with `steer`, a cluster keeps its replicas while name servers still return its routing record"),
 )  # fmt: skip
@@ -136,7 +136,7 @@ def refuse(code: str, sentence: str, *evidence: str, application: str = "") -> R
 
 def explain_override(code: str) -> str:
     """The sentence of a rule, for a screen that offers to override it."""
-    return f"`--override {code}` sets this rule aside: {RULES[code].about}"
+    return f"`--override {code}` bypasses this rule: {RULES[code].about}"
 
 
 def unexplained_overrides(commands: Iterable[str], shown: str) -> list[str]:
@@ -163,5 +163,5 @@ def wrong_override(codes: Iterable[str]) -> str:
             hint = f"; did you mean {close[0]}?" if close else "."
             return f"there is no rule {code!r}{hint} These can be overridden: {', '.join(allowed)}"
         if rule.firmness is Firmness.FIRM:
-            return f"{code} cannot be overridden by anybody: {rule.about}. These can: {', '.join(allowed)}"
+            return f"{code} cannot be overridden by anybody: {rule.about}. These can be overridden: {', '.join(allowed)}"
     return ""
