@@ -75,7 +75,7 @@ def explain(status: Status, name: str, output: render.Format) -> None:
     for sentence in _survivability(status, {*(item["name"] for item in applications)}, clusters):
         render.paragraph(sentence)
     for sentence in found["holding_back"]:
-        render.paragraph(f"Automation does nothing now: {sentence}")
+        render.paragraph(f"Automation is currently blocked: {sentence}")
 
 
 def _overridden_by(
@@ -106,7 +106,8 @@ def _superseded(status: Status, applications: set[str], clusters: list[ClusterRo
     """Runs for these applications or domains that another run has superseded, and who did it."""
     domains = {domain for item in clusters for domain in domains_of(item)}
     return [
-        f"Run {run['id']} ({run['run_kind']} of {run['domain']}) gave way: {run['sentence'] or run['waits_for']}."
+        f"Run {run['id']} ({run['run_kind']} of {run['domain']}) was interrupted by "
+        f"another run: {run['sentence'] or run['waits_for']}."
         for run in status["runs"]
         if run.get("gives_way_to")
         and (
@@ -128,7 +129,7 @@ def _survivability(status: Status, applications: set[str], clusters: list[Cluste
     found = [_loss(item, when) for item in asked["outcomes"] if domains & set(item["domains"])]
     for row, verb in (("broken", "would break"), ("unshown", "may break")):
         found += [
-            f"The loss of {item['domain']} {verb} the promise `{item['promise']}` ({when})."
+            f"The loss of {item['domain']} {verb} the objective `{item['promise']}` ({when})."
             for item in asked.get(row, ())
             if item["application"] in applications
         ]
@@ -138,23 +139,21 @@ def _survivability(status: Status, applications: set[str], clusters: list[Cluste
 def _loss(item: Row, when: str) -> str:
     where, source = ", ".join(item["domains"]), f"({when}; `failover survivability`)"
     if item["survives"] is None:
-        return (
-            f"If {where} were lost: unknown, {', '.join(item['unseen'])} could not be read lately {source}."
-        )
+        return f"If {where} were lost: unknown, because there is no recent inventory of {', '.join(item['unseen'])} {source}."
     waiting = item.get("waiting", 0)
-    told = f"{item['unplaced']} replicas would find no place, {item['shed']} would be shed"
+    told = f"{item['unplaced']} replicas could not be placed, {item['shed']} would be shed"
     told += f", {waiting} would wait for an operator" if waiting else ""
     return f"If {where} were lost: {told} {source}."
 
 
 def _holding_back(status: Status) -> list[str]:
-    """Why automation would not act now, whatever happened."""
+    """List the reasons that currently block all automation."""
     found = []
     if not is_current(status):
         found.append(f"controller {status['controller']}")
     if status["pause"]:
         found.append(
-            f"paused {paused_by(status['pause'])}; `failover resume` ends it; your commands still work"
+            f"paused {paused_by(status['pause'])}; `failover resume` ends the pause; manual commands still work"
         )
     if status["freeze"]:
         found.append(f"frozen: {status['freeze']['sentence']}")
@@ -181,17 +180,19 @@ def _cluster(status: Status, item: ClusterRow) -> None:
         render.line(f"  replicas: {word}, read {age(item['inventory_at'])} ago")
     if item["nodes"]:
         render.paragraph(
-            f"nodes: {_reading(item['nodes'], item['name'])}; no verdict depends on them", indent="  "
+            f"nodes: {_reading(item['nodes'], item['name'])}; node health does not affect the verdict",
+            indent="  ",
         )
     for found in item["duplicates"]:
         render.paragraph(
-            f"{found['replicas']} replicas run here again that run {found['run']} replaced elsewhere; none is deleted "
-            f"before `failover failback {found['domain']}`",
+            f"{found['replicas']} replicas run here again, although run {found['run']} replaced them elsewhere; "
+            f"no replicas are removed until you run `failover failback {found['domain']}`",
             indent="  ",
         )
     for away in item.get("not_returned", []):
         render.paragraph(
-            f"DNS sends no clients of {', '.join(away['applications'])} here before `failover failback {away['domain']}`",
+            f"DNS sends no clients of {', '.join(away['applications'])} here until "
+            f"you run `failover failback {away['domain']}`",
             indent="  ",
         )
     for sentence in item.get("taken_back", []):
@@ -199,17 +200,21 @@ def _cluster(status: Status, item: ClusterRow) -> None:
     if item["hold_down_until"]:
         until = item["hold_down_until"][:19].replace("T", " ")
         render.paragraph(
-            f"held down until {until} UTC; `failover ack {item['name']}` releases it", indent="  "
+            f"held down until {until} UTC; `failover ack {item['name']}` ends the hold-down", indent="  "
         )
     for sentence in cordons_of(status, domains_of(item)):
-        render.paragraph(f"{sentence}; `failover uncordon` ends it", indent="  ")
+        render.paragraph(f"{sentence}; `failover uncordon` removes the cordon", indent="  ")
     if item["inventory_error"]:
         render.paragraph(
             f"replicas cannot be read: {without_name(item['inventory_error'], item['name'])}", indent="  "
         )
     for sentence in item["odd"]:
         render.paragraph(f"unusual: {sentence}", indent="  ")
-    change = _what_would_change(item) if is_current(status) else "an active controller, which judges anew"
+    change = (
+        _what_would_change(item)
+        if is_current(status)
+        else "a controller becomes the leader and evaluates the probes again"
+    )
     render.paragraph(f"what would change the verdict: {change}", indent="  ")
 
 
@@ -234,7 +239,9 @@ def _what_would_change(item: ClusterRow) -> str:
     if verdict in ("CONTROL_PLANE_DOWN", "CONTROL_PLANE_UNKNOWN"):
         return "the data plane fails as well; a failed API server alone never moves anything"
     if verdict == "PATH_PROBLEM":
-        return "the vantages agree; if one of them is broken: `failover cordon vantage/NAME`"
+        return (
+            "all vantages report the same result; to exclude a broken vantage: `failover cordon vantage/NAME`"
+        )
     if verdict == "UNKNOWN":
         return "a quorum of vantages reports again; an unknown cluster is never treated as down"
     return "one successful probe from outside its region"
@@ -248,7 +255,7 @@ def _application(status: Status, item: ApplicationRow) -> None:
     render.paragraph(f"{item['name']}: {ready}")
     render.paragraph(_service(status, item), indent="  ")
     if ServiceState.UNVERIFIED in (service_of(item), *map(service_of, item["clusters"])):
-        render.paragraph(f"what would verify it: {_what_would_verify(item)}", indent="  ")
+        render.paragraph(f"verification requires: {_what_would_verify(item)}", indent="  ")
     render.line(f"  mode {item['mode']}, floor {item['floor']} %, on shortage {item['on_shortage']}")
     intended = off_target(status, item)
     for cluster in item["clusters"]:
@@ -268,7 +275,7 @@ def _application(status: Status, item: ApplicationRow) -> None:
 
 
 def _service(status: Status, item: ApplicationRow | PlaceRow, told: str = "") -> str:
-    """`failing: HTTP 404 for shop.example.test, while west passes`. `told`: a reason that is not repeated."""
+    """Format a service state, such as `failing: HTTP 404 for shop.example.test`. `told`: a reason already shown, to omit."""
     word, reason = with_age(status, service_of(item)), item.get("service_reason", "")
     return f"{word}: {reason}" if reason and reason != told else word
 
@@ -279,8 +286,8 @@ def _what_would_verify(item: ApplicationRow) -> str:
     if not item["records"]:
         return "a DNS name under `dns` in its Application, which vantages can request"
     return (
-        "requests for its DNS name that pass at each of its clusters. Give the Application a `probe` with a path that "
-        "answers 200, and leave `check` on (docs/guides/checks.md)"
+        "successful requests to its DNS name in each of its clusters. Give the Application a `probe` with "
+        "a path that answers 200, and leave `check` on (docs/guides/checks.md)"
     )
 
 
@@ -288,9 +295,9 @@ def _application_in(status: Status, item: PlaceRow, intended: int | None = None)
     """Show one application in one cluster: ready replicas, its own verdict, and the latest inventory of its workloads."""
     word = replicas(item["ready"], item["wanted"], item["last_seen"], serves=item["serves"])
     parts = ["never read" if word == "-" else with_age(status, f"{word} ready", inspected=True)]
-    parts += [f"{intended} intended"] if intended is not None else []
+    parts += [f"{intended} desired"] if intended is not None else []
     if item["verdict"]:
-        parts.append(f"own verdict {with_age(status, item['verdict'])}: {item['sentence']}")
+        parts.append(f"application verdict {with_age(status, item['verdict'])}: {item['sentence']}")
     if item["workloads"]:
         parts.append(_reading(item["workloads"], item["cluster"]))
     render.paragraph(f"{item['cluster']:<18} {'   '.join(parts)}", indent="  ")
@@ -306,16 +313,16 @@ def _placement(placement: Row) -> None:
     for item in placement["workloads"]:
         rules = ", ".join(_rule(rule) for rule in item["rules"])
         spread = "".join(
-            f"; over {one['over']}s"
+            f"; spread over {one['over']}s"
             + (f", at least {one['at_least']}" if one["at_least"] else "")
             + (f", at most {one['at_most_percent']} % in one" if one["at_most_percent"] else "")
             for one in item["spread"]
         )
-        standby = f"; {item['standby']} kept warm in later groups" if item["standby"] else ""
+        standby = f"; {item['standby']} kept warm in fallback clusters" if item["standby"] else ""
         text = f"{workload(item['workload'])}: {item['strategy']} over {rules}{spread}{standby}"
         render.paragraph(text, indent="  ")
     if placement["why"]:
-        render.line(f"  why its replicas are where they are (run {placement['why_run']}):")
+        render.line(f"  reasons for the current placement (run {placement['why_run']}):")
     for row in placement["why"]:
         run = row.get("run", placement["why_run"])
         other = f" (run {run})" if run != placement["why_run"] else ""
@@ -339,11 +346,11 @@ def _reading(found: Row, cluster: str) -> str:
 
 
 def _refusal(item: RefusalRow, domain: str) -> None:
-    """One refusal of automation. `domain`: what a person would evacuate; "" where that is not known."""
+    """Show one refusal of automation. `domain`: the domain to name in the suggested command, or "" if unknown."""
     about = f"{item['application']}: " if item["application"] else ""
     rules = " ".join(f"--override {code}" for code in item.get("causes") or (item["code"],))
     command = f"failover evacuate {domain or 'DOMAIN'} {rules}"
-    override = f" (to move it all the same: `{command}`)" if item["overridable"] else ""
+    override = f" (to evacuate anyway: `{command}`)" if item["overridable"] else ""
     render.paragraph(f"{about}{item['code']}: {item['sentence']}{override}", indent="  ")
     rules_told = unexplained_overrides([override], f"{item['code']}: {item['sentence']}")
     for fact in (*item["evidence"], *rules_told):

@@ -18,7 +18,7 @@ VERBS = {
     "uncordon": "uncordoned",
     "policy-push": "pushed policy",
     "app-push": "pushed",
-    "dns-release": "released the name",
+    "dns-release": "released the DNS name",
 }
 LANDED = ("applied", "unchanged")
 
@@ -111,17 +111,17 @@ def step_subject(step: Row) -> str:
 
 
 def workload(ref: Row) -> str:
-    """`deployment/shop/web`."""
+    """Format a workload reference, such as `deployment/shop/web`."""
     return f"{ref['object_kind'].lower()}/{ref['namespace']}/{ref['name']}"
 
 
 def _object_done(step: Row, done: str) -> str:
-    """`north-1: Namespace/web created`."""
+    """Describe a completed object step, such as `north-1: Namespace/web created`."""
     return f"{step['cluster']}: {object_name(step['object'])} {done}"
 
 
 def plan_title(plan: Row) -> str:
-    """`evacuation of region/north`, `deploy of web`."""
+    """Return a plan's title, such as `evacuation of region/north` or `deploy of web`."""
     from failover.model.plan import subject_of
 
     domain = f"{plan['domain']['kind']}/{plan['domain']['name']}"
@@ -130,7 +130,7 @@ def plan_title(plan: Row) -> str:
 
 
 def record_change(change: Row) -> str:
-    """`shop.example. A: 192.0.2.1, 192.0.2.2 -> 192.0.2.2`, each value with its weight where it has one."""
+    """Format a record change, with any weights: `shop.example. A: 192.0.2.1, 192.0.2.2 -> 192.0.2.2`."""
     before = _values(change["before"]) if change["before"] else "(none)"
     after = change["after"]
     return f"{label_of(after['name'], after['record_type'])}: {before} -> {_values(after)}"
@@ -150,7 +150,7 @@ def _values(held: Row) -> str:
 
 
 def overriding(rules: Sequence[str]) -> str:
-    """` overriding capacity-floor, cordoned`, or nothing where no rule was overridden."""
+    """Return a suffix such as ` overriding capacity-floor, cordoned`, or "" if no rule was overridden."""
     return f" overriding {', '.join(rules)}" if rules else ""
 
 
@@ -168,7 +168,7 @@ def _opened(row: Row, event: Row, _: Row) -> str:
 def _intent(row: Row, event: Row, step: Row) -> str:
     del row
     intent = event["intent"]
-    return f"intends {step_text(step)}{overriding(intent['overrides'])}{_reason(intent['reason'])}"
+    return f"about to apply {step_text(step)}{overriding(intent['overrides'])}{_reason(intent['reason'])}"
 
 
 def _effect(row: Row, event: Row, step: Row) -> str:
@@ -178,7 +178,7 @@ def _effect(row: Row, event: Row, step: Row) -> str:
     if about.endswith(": fence"):
         about += f" raised to epoch {row['epoch']}"
     if event["result"] in LANDED:
-        return about + (" (it was so already)" if event["result"] == "unchanged" else "")
+        return about + (" (already up to date)" if event["result"] == "unchanged" else "")
     again = f"; tries again at {event['not_before'][11:19]} UTC" if event["not_before"] else ""
     return f"{about}: {event['result']}{_reason(event['detail'])}{again}"
 
@@ -212,9 +212,7 @@ def _resolvers(row: Row, event: Row, step: Row) -> str:
     del row
     giving = sum(1 for item in event["answers"] if item["matches"])
     names = ", ".join(change["after"]["name"] for change in step.get("changes", ()))
-    return (
-        f"{names or step_text(step)} given by {giving} of {len(event['answers'])} resolvers after the old TTL"
-    )
+    return f"{names or step_text(step)}: new answer given by {giving} of {len(event['answers'])} resolvers after the old TTL"
 
 
 def _said(row: Row, event: Row, step: Row) -> str:
@@ -227,11 +225,11 @@ def _said(row: Row, event: Row, step: Row) -> str:
 def _drill_began(row: Row, event: Row, step: Row) -> str:
     del row, step
     what = f"{event['domain']}, how: {event['drill']['how']}"
-    return f"drill {event['id']} asked for by {event['actor']} ({what}){_reason(event['reason'])}"
+    return f"drill {event['id']} requested by {event['actor']} ({what}){_reason(event['reason'])}"
 
 
 def _recoveries(event: Row) -> str:
-    """`shop served elsewhere after 12.5 s, ledger unknown`."""
+    """Format recovery times, such as `shop served elsewhere after 12.5 s, ledger unknown`."""
     return (
         some(
             f"{one['application']} unknown"
@@ -239,7 +237,7 @@ def _recoveries(event: Row) -> str:
             else f"{one['application']} served elsewhere after {'at most ' * one['at_most']}{one['seconds']:g} s"
             for one in event["recoveries"]
         )
-        or "no application has a name to ask for"
+        or "no application has a DNS name to measure"
     )
 
 
@@ -248,7 +246,7 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
     "run-approved": lambda row, event, step: (
         f"approved by {event['actor']}: {event.get('reason', '')}".rstrip(": ")
     ),
-    "run-widened": lambda row, event, step: f"widened: {event['reason']}",
+    "run-widened": lambda row, event, step: f"plan extended: {event['reason']}",
     "intent": _intent,
     "effect": _effect,
     "step-done": _step_done,
@@ -257,23 +255,25 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
     "run-halted": lambda row, event, step: f"halted: {event['refusal']['sentence']}",
     "run-resumed": lambda row, event, step: f"resumed by {event['actor']}",
     "abort-requested": lambda row, event, step: (
-        f"abort asked for by {event['actor']}{_reason(event['reason'])}"
+        f"abort requested by {event['actor']}{_reason(event['reason'])}"
     ),
     "run-closed": lambda row, event, step: f"{event['state']}: {event['sentence']}",
     "person-said": _said,
     "baselines-recovered": lambda row, event, step: str(event["sentence"]),
     "member-rejoined": lambda row, event, step: str(event["sentence"]),
-    "request-answered": lambda row, event, step: f"{event['verb']} was request {event['request']}",
-    "leader-changed": lambda row, event, step: f"{event['holder']} acts with epoch {event['epoch']}",
+    "request-answered": lambda row, event, step: f"answered {event['verb']} request {event['request']}",
+    "leader-changed": lambda row, event, step: (
+        f"{event['holder']} became the leader with epoch {event['epoch']}"
+    ),
     "policy-loaded": lambda row, event, step: (
-        f"policy {event['generation']} in force, before it {event['previous']}"
+        f"policy {event['generation']} in force, replacing {event['previous']}"
     ),
     "job-finished": lambda row, event, step: (
         f"schedule {event['schedule']}: {event['result']}{_reason(event['sentence'])}"
     ),
     "drill-began": _drill_began,
     "drill-measured": lambda row, event, step: f"drill {event['id']} measured: {_recoveries(event)}",
-    "drill-turned": lambda row, event, step: f"drill {event['id']} turns home: {event['reason']}",
+    "drill-turned": lambda row, event, step: f"drill {event['id']} is failing back: {event['reason']}",
     "drill-ended": lambda row, event, step: f"drill {event['id']} {event['outcome']}: {event['sentence']}",
     "incident-measured": lambda row, event, step: f"run {event['run']} measured: {_recoveries(event)}",
     "clock-jumped": lambda row, event, step: f"the wall clock jumped by {event['by_s']:+.1f} s",

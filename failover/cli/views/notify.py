@@ -19,7 +19,8 @@ def write_trials(results: list[Any], hold_s: float, output: render.Format) -> No
             render.paragraph(f"{row['notifier']} ({row['type']}){sender}: {said}")
             if row["type"] == "alertmanager" and row["resolved"] and hold_s < GROUP_WAIT_S:
                 render.paragraph(
-                    "Alertmanager passes it on only if `--hold` outlasts its `group_wait`.", indent="  "
+                    "Alertmanager forwards the test alert only if `--hold` is longer than its `group_wait`.",
+                    indent="  ",
                 )
             if row["warning"]:
                 render.paragraph(f"warning: {row['warning']}", indent="  ")

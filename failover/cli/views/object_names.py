@@ -4,7 +4,7 @@ from typing import Any
 
 
 def object_name(found: dict[str, Any]) -> str:
-    """`ReplicaSet/shop/nginx`."""
+    """Format an object reference, such as `ReplicaSet/shop/nginx`."""
     from failover.model.codec import from_plain
     from failover.model.objects import ObjectRef
 

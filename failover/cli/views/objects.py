@@ -23,13 +23,13 @@ WORDS = {
 """The label for each object state (`standing`). An object that matches its manifest shows its readiness instead."""
 PROGRESS = {"pending": "progressing"}
 """Readiness states that are displayed under another name."""
-REMOVED = {"delete": "deleted", "release": "let go, and stays as it is"}
+REMOVED = {"delete": "deleted", "release": "kept, but no longer managed by failover"}
 CLUSTERS_NAMED = 4
 """The most clusters that one change names; the rest are counted, except with `-o wide`."""
 
 
 def show_objects(plan: Row, output: render.Format) -> None:
-    """One row for each object, one column for each cluster, and below it why something is not as it should be."""
+    """Show a table with a row per object and a column per cluster, followed by details of any problems."""
     found = [_document(part) for part in plan["applications"] if not part["left_out"]]
     if render.data(found, output):
         return
@@ -60,9 +60,9 @@ def write_pending(found: list[Row], output: render.Format) -> None:
         for name in row[key]
     ]
     if not rows:
-        render.line("no cluster is owed anything")
+        render.line("no cluster has pending changes")
         return
-    render.table(["CLUSTER", "APPLICATION", "OBJECT", "OWED"], rows)
+    render.table(["CLUSTER", "APPLICATION", "OBJECT", "PENDING"], rows)
     for row in found:
         render.paragraph(row["sentence"])
 
@@ -132,12 +132,12 @@ def object_changes(part: Row, *, wide: bool) -> list[list[str]]:
 
 
 def _change(item: Row) -> tuple[str, str] | None:
-    """Sign and sentence of what a plan does with an object; None if there is nothing to tell."""
+    """Return the diff sign and description of a plan's action on an object, or None if there is nothing to show."""
     standing, detail = item["standing"], item["detail"]
     if item["applied"] and (action := item.get("action")):
         return "-", detail or REMOVED[action]
     if standing == "same" and detail:
-        return "=", f"stays: {detail}"
+        return "=", f"kept: {detail}"
     if item["applied"] and standing == "refused":
         return "-/+", detail
     if item["applied"]:

@@ -31,7 +31,7 @@ def tell_outcome(outcome: Row, *, head: str = "") -> int:
     for item in warnings[:WARNINGS_NAMED]:
         print_message(f"warning: {item['sentence']}")
     if len(warnings) > WARNINGS_NAMED:
-        print_message(f"warning: and {len(warnings) - WARNINGS_NAMED} more, which the plan shows")
+        print_message(f"warning: and {len(warnings) - WARNINGS_NAMED} more warnings; see the plan")
     if outcome["summary"]:
         for sentence in unexplained_overrides([outcome["next_command"]], outcome["summary"]):
             print_message(sentence)

@@ -38,7 +38,7 @@ def show_plan(
         if part["left_out"] not in answer["refusals"]:  # those follow below
             _application(part, plan["steps"], wide=wide)
     if plan["steps"] and wide:
-        render.line("\nsteps, each after those that it needs:")
+        render.line("\nsteps, in dependency order:")
         render.table(
             ["STEP", "PHASE", "WHY"],
             [[step_subject(step), step["phase"], step["reason"]] for step in plan["steps"]],
@@ -65,7 +65,10 @@ def _notes_and_refusals(answer: Row, heading: str) -> None:
     if answer["refusals"]:
         lines = refusal_text(answer["refusals"], command, reasons, heading=heading).splitlines()
     elif command:
-        lines = [*further_rules(reasons), f"to move what is left out or waits as well: {command}"]
+        lines = [
+            *further_rules(reasons),
+            f"to also move the applications that are left out or waiting: {command}",
+        ]
     else:
         return
     render.line()
@@ -78,7 +81,7 @@ def _notes_and_refusals(answer: Row, heading: str) -> None:
 
 
 def domain_of(plan: Row) -> str:
-    """`region/north`."""
+    """Return a plan's domain, such as `region/north`."""
     return f"{plan['domain']['kind']}/{plan['domain']['name']}"
 
 
@@ -89,13 +92,11 @@ def _application(part: Row, steps: list[Row], *, wide: bool) -> None:
     render.line(f"\n{name}{'' if removes else about}:")
     if part["left_out"]:
         left_out = part["left_out"]
-        render.paragraph(
-            f"left out, nothing of it changes: {left_out['code']}: {left_out['sentence']}", indent="  "
-        )
+        render.paragraph(f"left out of this plan: {left_out['code']}: {left_out['sentence']}", indent="  ")
         return
     objects = object_changes(part, wide=wide)
     if objects:
-        render.table(["", "OBJECT", "WHAT", "CLUSTERS"], objects, indent="  ", wide=wide)
+        render.table(["", "OBJECT", "CHANGE", "CLUSTERS"], objects, indent="  ", wide=wide)
     rows = [
         _replicas(item, item["reason"], item["would_change"])
         for item in part["placements"]
@@ -115,7 +116,7 @@ def _application(part: Row, steps: list[Row], *, wide: bool) -> None:
             render.paragraph(f"~ {step['reason']}", indent="  ")
     sentences = [*_autoscalers(name, steps), *_records(part, steps), *part["notes"]]
     if not (objects or rows or sentences):
-        sentences = ["every cluster has it" if part.get("release") else "nothing changes"]
+        sentences = ["every cluster already has this version" if part.get("release") else "nothing changes"]
     for sentence in sentences:
         render.paragraph(sentence, indent="  ")
 
@@ -137,12 +138,12 @@ def _replicas(item: Row, why: str, would_change: str = "") -> list[str]:
 def _shed(item: Row) -> str:
     """Why replicas of another application change."""
     if item["after"] < item["before"]:
-        return f"{item['owner']} makes room for {workload(item['made_room_for'])}"
-    return f"{item['owner']} gets back the replicas that it had given up"
+        return f"{item['owner']} frees capacity for {workload(item['made_room_for'])}"
+    return f"{item['owner']} gets back the replicas that were shed"
 
 
 def _autoscalers(application: str, steps: list[Row]) -> Iterator[str]:
-    """Changed limits of autoscalers: a failback sets them back."""
+    """Describe changes to autoscaler limits, which a failback restores."""
     for step in steps:
         if step["application"] == application and step.get("field") == "autoscaler-min":
             name = autoscaler_text(step["workload"]["namespace"], step["autoscaler"])
@@ -155,7 +156,7 @@ def _autoscalers(application: str, steps: list[Row]) -> Iterator[str]:
 
 
 def _records(part: Row, steps: list[Row]) -> Iterator[str]:
-    """Record changes; where clients return in stages, each stage with the share of clients that it brings back."""
+    """Describe DNS record changes. For a staged failback, include each stage's share of the traffic."""
     stages = [
         step
         for step in steps
@@ -165,7 +166,7 @@ def _records(part: Row, steps: list[Row]) -> Iterator[str]:
     ]
     for number, step in enumerate(stages, 1):
         for change in step["changes"]:
-            share = f"stage {number}, then {step['traffic_percent']} % of all clients are back there"
+            share = f"stage {number}, after which {step['traffic_percent']} % of all clients use the returning clusters"
             yield f"~ {share}: {record_change(change)} (TTL {change['after']['ttl']} s)"
     if not stages:
         for change in part["records"]:

@@ -24,7 +24,7 @@ COLOURS = {"+": Colour.GREEN, "-": Colour.RED}
 
 
 class PolicyChange(TypedDict):
-    """`change`: added, changed or removed. `consequences`: those that follow from the change of this file."""
+    """A change to one file or object, with its diff and consequences. `change`: added, changed or removed."""
 
     name: str
     change: str
@@ -33,7 +33,7 @@ class PolicyChange(TypedDict):
 
 
 def changes_between(before: Bundle, after: Bundle) -> list[PolicyChange]:
-    """Files first, then the objects of each application."""
+    """List the changes between two bundles: files first, then each application's objects."""
     found = [
         _change(name, before.files.get(name), after.files.get(name))
         for name in sorted({*before.files, *after.files})

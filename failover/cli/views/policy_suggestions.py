@@ -25,7 +25,7 @@ def write_suggestions(found: Mapping[str, Any]) -> None:
     for line in found["patch"].splitlines():
         render.line(render.paint(line, COLOURS[line[0]]) if line[0] in COLOURS else line)
     if not found["applications"]:
-        known = " in what could be read" if found["unknown"] else ""
+        known = " in the clusters that could be read" if found["unknown"] else ""
         render.line(f"# No workload is missing or unlisted{known}.")
 
 
@@ -78,10 +78,13 @@ def _row(
 def _sentence(update: PolicyUpdate, *, kept: bool) -> str:
     ref, where = update.workload, some(update.clusters)
     if kept:
-        return f"{ref} exists in no cluster, and no workload would be left: create it, or take the application out of the policy"
+        return (
+            f"{ref} exists in no cluster, but removing it would leave the application without "
+            "workloads: create it, or take the application out of the policy"
+        )
     return {
         UpdateKind.RENAME: f"likely renamed: {ref} exists in no cluster, and {update.new_name} exists in {where}",
         UpdateKind.ADD: f"add: {ref} exists in {where}, and no application lists it",
         UpdateKind.REMOVE: f"remove: {ref} exists in no cluster",
-        UpdateKind.DEPLOY: f"{ref} exists in no cluster, and comes from the manifests: `failover deploy {update.application}`",
+        UpdateKind.DEPLOY: f"{ref} exists in no cluster, but is defined in the manifests: `failover deploy {update.application}`",
     }[update.change]

@@ -16,7 +16,7 @@ COLUMNS = {
 
 
 def write_probes(found: dict[str, Any], output: render.Format) -> int:
-    """Returns the exit code."""
+    """Print the probe results, and return the exit code."""
     rows, problems = found["results"], found["problems"]
     for sentence in problems:
         render.print_message(sentence)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from failover.execution.drills.report import Promise
 
 
-PROBLEMS = {"left_out": "left out", "failures": "failed", "silent_servers": "silent name server"}
+PROBLEMS = {"left_out": "left out", "failures": "failed", "silent_servers": "unresponsive name server"}
 
 
 def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> None:
@@ -43,7 +43,7 @@ def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> No
     render.line()
     replicas, records = made["replicas"], made["records"]
     render.paragraph(
-        f"replicas: {replicas['lost']} lost, {replicas['replaced']} ordered elsewhere, {replicas['ready']} ready"
+        f"replicas: {replicas['lost']} lost, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
     )
     render.paragraph(f"DNS record sets: {records['changed']} changed, {records['verified']} read back")
     for key, word in PROBLEMS.items():
@@ -54,7 +54,7 @@ def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> No
         if text.partition(" ")[0] not in left_out:
             render.paragraph(f"! missing: {text}")
     if made["next_command"]:
-        render.paragraph(f"to bring the rest: `{made['next_command']}`")
+        render.paragraph(f"to make the remaining changes: `{made['next_command']}`")
         for text in unexplained_overrides([made["next_command"]], " ".join(made["left_out"])):
             render.paragraph(text)
     for text in made["resolvers"]:
@@ -82,7 +82,7 @@ def write_promises(promises: "Sequence[Promise]", *, last: bool) -> None:
         ]
         for one in promises
     ]
-    render.table(["OBJECTIVE", "PROMISED", "FOUND", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
+    render.table(["OBJECTIVE", "TARGET", "MEASURED", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
     for one in promises:
         if text := wording.parts(one):
             render.paragraph(f"{one.subject}: {text}", indent="  ")

@@ -19,12 +19,12 @@ TELLING = (
     "delayed",
     "frozen before",
 )
-"""Lines of the log that tell the story; the rest is for `--log`."""
+"""Markers of the log lines shown by default. `--log` shows all lines."""
 WIDTH = 120
 
 
 def show_scenario(name: str, script: "Script", result: "Staged", *, log: bool, output: render.Format) -> int:
-    """Returns the exit code."""
+    """Print the scenario's description, log and result, and return the exit code."""
     unmet = [f"at {second:g} s: {sentence}" for second, sentence in result.unmet]
     violations = [str(item) for item in result.violations]
     found = {
@@ -55,12 +55,12 @@ def show_scenario(name: str, script: "Script", result: "Staged", *, log: bool, o
         for sentence in violations:
             render.line(f"VIOLATION {sentence}")
         render.line(
-            f"{name}: {'holds' if result.holds else 'DOES NOT HOLD'}; {result.looks} looks, {result.checks} checks by the "
-            f"oracles, {result.simulated_s:.0f} simulated s, log {result.digest[:12]}"
+            f"{name}: {'holds' if result.holds else 'DOES NOT HOLD'}; {result.looks} scripted checks, {result.checks} "
+            f"checks by the oracles, {result.simulated_s:.0f} simulated s, log {result.digest[:12]}"
         )
         render.line(
-            f"clients lost {result.lost:.1%} of their requests; an operator who knows the truth would have lost "
-            f"{result.lost_at_least:.1%}"
+            f"clients lost {result.lost:.1%} of their requests; an operator with perfect "
+            f"knowledge would have lost {result.lost_at_least:.1%}"
         )
     return exit_codes.DONE if result.holds else exit_codes.ERROR
 

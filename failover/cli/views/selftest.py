@@ -14,7 +14,7 @@ COLOURS = {
 
 
 def write_selftest(zone: str, found: dict[str, Any], output: render.Format) -> int:
-    """Returns the exit code."""
+    """Print the selftest's results, and return the exit code."""
     rows = found["results"]
     if not render.data(found, output):
         render.table(
@@ -40,6 +40,6 @@ def write_selftest(zone: str, found: dict[str, Any], output: render.Format) -> i
         render.paragraph(
             f"{zone}: passed"
             if found["passed"]
-            else f"{zone}: not passed: {count[SelftestResult.FAILS]} failed, {count[SelftestResult.UNKNOWN]} could not be seen"
+            else f"{zone}: not passed: {count[SelftestResult.FAILS]} failed, {count[SelftestResult.UNKNOWN]} could not be checked"
         )
     return exit_codes.DONE if found["passed"] else exit_codes.UNHEALTHY

@@ -108,9 +108,9 @@ def show_sweep(summary: dict[str, Any]) -> None:
     render.line(f"faults: {len(met)} kinds, {sum(met.values())} times")
     if never := summary["never_met"]:
         more = f", and {len(never) - NAMED} more (-o json names all)" if len(never) > NAMED else ""
-        render.line(f"never met: {', '.join(never[:NAMED])}{more}")
+        render.line(f"never covered: {', '.join(never[:NAMED])}{more}")
     if summary["below_the_mark"]:
-        render.line(f"met too seldom: {', '.join(summary['below_the_mark'])}")
+        render.line(f"covered too rarely: {', '.join(summary['below_the_mark'])}")
     for one in summary["failed"]:
         listed = ", listed as unfixed" if one["unfixed"] else ""
         render.line(

@@ -73,7 +73,7 @@ class Table:
 
 
 def show(status: Status, output: render.Format, user: User | None = None) -> None:
-    """Write the status. `user`: who asks, where a role applies."""
+    """Write the status. `user`: the authenticated user, if any, whose role decides which commands are offered."""
     if render.data(status, output):
         return
     wide = output is render.Format.WIDE
@@ -108,7 +108,7 @@ def show(status: Status, output: render.Format, user: User | None = None) -> Non
 def _member_state(member: EtcdMemberRow) -> str:
     """Return an etcd member's state. The reason for any trouble is shown above the tables."""
     if member["trouble"]:
-        return "does not serve"
+        return "unavailable"
     return "leads" if member["leads"] else "follows" if member["voters"] else "answers"
 
 
@@ -182,7 +182,7 @@ def _summary(status: Status, user: User | None, *, wide: bool) -> None:
 
 
 def replicas(ready: int | None, wanted: int | None, last_seen: int | None, *, serves: bool) -> str:
-    """`8/8`; `0/8 (8 when last seen)` where clients are no longer served; "-" where nothing was ever read."""
+    """Format replica counts: `8/8`, `0/8 (8 when last seen)` for a cluster that no longer serves, or "-" if never read."""
     if ready is None:
         return "-"
     return f"{ready}/{wanted}" if serves else f"{ready}/{wanted} ({last_seen} when last seen)"
@@ -256,7 +256,7 @@ def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None, 
     elif not reachable(item):
         found.append("witness" if item.get("witness") else "no endpoint")
     elif item.get("reached"):
-        found.append("reached, by too few vantages for a verdict")
+        found.append("reachable, but too few vantages for a verdict")
     elif item["verdict"] != "HEALTHY" and not moved:
         found.append(_votes(item))
     if wide and item["inventory_error"]:
@@ -277,7 +277,7 @@ def _votes(item: ClusterRow) -> str:
 
 
 def service_word(word: str) -> str:
-    """A service state in its colour. `unverified` and `empty` are no problems, and have none."""
+    """Colour a service state. `unverified` and `empty` are not problems, and stay uncoloured."""
     colours: dict[str, Colour] = {ServiceState.SERVING: Colour.GREEN, ServiceState.FAILING: Colour.RED}
     return Coloured(word, colours[word]) if word in colours else word
 
@@ -358,13 +358,15 @@ def _drills(status: Status) -> list[Table]:
     ]
     tables = (
         Table(headings=["DRILL", "NEXT", "LAST SUCCESS", "LAST"], rows=played, spare=True),
-        Table(headings=["RECOVERY OF", "PROMISED", "LAST DRILL", "LAST INCIDENT"], rows=promised, spare=True),
+        Table(
+            headings=["RECOVERY OF", "OBJECTIVE", "LAST DRILL", "LAST INCIDENT"], rows=promised, spare=True
+        ),
     )
     return [one for one in tables if one.rows]
 
 
 def run_table(runs: Sequence[RunRow], *, notes: bool = True) -> Table:
-    """Runs, one a line; also what `history` shows. `notes`: with the sentence about each."""
+    """Build the table of runs for `status` and `history`. `notes`: include the NOTE column."""
     rows = [
         [
             item["id"],
@@ -401,7 +403,7 @@ def _any_open(runs: Sequence[RunRow]) -> bool:
 
 
 def _vantage_line(status: Status) -> str:
-    """`Vantages: 4 of 5 report; south: silent for 16 s`."""
+    """Summarise the vantages, such as `Vantages: 4 of 5 report; south: silent for 16 s`."""
     trouble = []
     for item in status["vantages"]:
         target = f"vantage/{item['name']}"
@@ -459,5 +461,5 @@ def _last_run(item: ScheduleRow) -> str:
 
 
 def _minute(text: str | None) -> str:
-    """`2026-12-18 17:26`."""
+    """Format a timestamp to the minute, such as `2026-12-18 17:26`."""
     return text[:16].replace("T", " ") if text else ""
